@@ -10,6 +10,11 @@ pub(crate) trait Observer: Sync {
     /// Gets a remark that is neither an error nor a warning.
     fn note(&self, text: &str);
 
+    /// Gets a warning that suggests a command for the source.
+    fn warn(&self, text: &str) {
+        tracing::warn!("{text}");
+    }
+
     /// Gets logs that make up whole topics of the source, so that the caller can point out a missing partition.
     fn note_topics(&self, logs: &[LogEntry]);
 

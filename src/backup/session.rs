@@ -85,7 +85,7 @@ impl Session<'_> {
         self.own(self.backup.set_aside(logs))?;
         tracing::warn!(
             "{} {reason}, so its old copy is set aside. That copy stays until you remove it. `proglog -d {} read` \
-             reads it, and `proglog topics restore` with --id {} brings its topic back",
+             reads it, and `topics restore` with --id {} brings its topic back",
             first.name,
             quoted(self.backup.path_of(first).as_os_str()),
             first.id
@@ -166,8 +166,8 @@ impl Session<'_> {
             let dir = quoted(self.path.as_os_str());
             tracing::warn!(
                 "{topics}: the copy is unfinished, so the backup can't be restored whole or served. Drop it with \
-                 `proglog -d {dir} topics delete NAME --yes`, or accept it with `proglog -d {dir} repair --yes \
-                 --accept-loss`"
+                 `proglog -d {dir} topics delete NAME --yes`, or accept it without the partitions, records and \
+                 cursors that it lacks, with `proglog -d {dir} repair --yes --accept-loss`"
             );
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! The command line of `proglog`: global flags and subcommands.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args, Command as ClapCommand, CommandFactory, Parser, Subcommand};
@@ -23,17 +24,16 @@ use super::commands::transactions::TransactionsArgs;
 use super::commands::truncate::TruncateArgs;
 use super::commands::verify::VerifyArgs;
 use super::parsing::log_target::LogTarget;
+use super::parsing::place_flags::{DEFAULT_DIR, LOGIN_FLAGS, server_flag};
 use super::parsing::settings::home;
 use super::parsing::typed_flags::TypedFlags;
 use super::reporting::context::Context;
 use super::reporting::logging::{LogFormat, RECOVERY, ROLLBACK};
 use super::reporting::output::OutputFormat;
-use super::reporting::topic_notes::LOGIN_FLAGS;
+use super::reporting::suggestions::{PlaceFlags, Scope};
 use super::server_commands::{ServerCommand, WatchCommand};
 use super::target::Target;
 use crate::log::LogName;
-
-pub(crate) const DEFAULT_DIR: &str = "./proglog-data";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -61,6 +61,14 @@ pub(crate) struct Cli {
     /// Whether the command is one such as `topics list` or `groups describe`.
     #[arg(skip)]
     pub(crate) only_shows: bool,
+
+    /// The directory or the server that the command uses.
+    #[arg(skip)]
+    pub(crate) place: PlaceFlags,
+
+    /// The server that the environment or the configuration file names.
+    #[arg(skip)]
+    pub(crate) configured_server: Option<OsString>,
 }
 
 /// Flags that may stand before or after any subcommand.
@@ -128,6 +136,39 @@ pub(crate) enum Command {
 }
 
 impl Cli {
+    /// The context of the command, with the target for its hints.
+    pub(crate) fn context(&mut self) -> Context {
+        let scope = match (self.command.topic_mut().and_then(|it| it.clone()), &self.global.log) {
+            (Some(topic), _) => Scope::Topic(topic),
+            (None, Some(log)) => Scope::Log(log.clone()),
+            (None, None) => Scope::Unnamed,
+        };
+        Context { place: self.place.clone(), scope, ..self.global.context() }
+    }
+
+    /// Names the directory of a command that uses one which wasn't typed, although others use a configured server.
+    pub(crate) fn note_ignored_server(&self, context: &Context) {
+        let Some(address) = &self.configured_server else { return };
+        let uses_directory =
+            self.command.uses_segments() || matches!(self.command, Command::Pack(_));
+        if !uses_directory || self.typed.has("--dir") {
+            return;
+        }
+        let server = server_flag(address);
+        let advice = match self.command {
+            Command::Truncate(_) => format!("add `{}` to truncate there", server.trim_start()),
+            _ => format!(
+                "`proglog info{server}` shows the damage that the server has found, and `proglog verify --dir \
+                 SERVER_DIR` checks all its files"
+            ),
+        };
+        context.of_all_logs().note(&format!(
+            "this command uses the directory {}, not the server that PROGLOG_SERVER or the configuration file names; \
+             {advice}",
+            context.root.display()
+        ));
+    }
+
     /// Whether the command prints what a directory holds. `verify` judges the directory by itself.
     pub(crate) fn shows_directory(&mut self) -> bool {
         let server = match &mut self.command {
@@ -206,6 +247,20 @@ impl Command {
         }
     }
 
+    /// Whether the command takes only the default log if it is given none.
+    pub(crate) const fn keeps_to_one_log(&self) -> bool {
+        matches!(
+            self,
+            Command::Append(_)
+                | Command::Read(_)
+                | Command::DumpIndex(_)
+                | Command::Info(_)
+                | Command::Watch(_)
+                | Command::Truncate(_)
+                | Command::Cursors(_)
+        )
+    }
+
     /// The directory or the server of a command that works on one log only.
     pub(crate) fn target_of_log(&mut self, root: &Path) -> Option<Target> {
         let server = match self {
@@ -228,6 +283,7 @@ impl Command {
             Command::Truncate(args) => Some(&mut args.topic),
             Command::Info(args) => Some(&mut args.topic),
             Command::Verify(args) => Some(&mut args.topic),
+            Command::Repair(args) => Some(&mut args.topic),
             Command::DumpIndex(args) => Some(&mut args.topic),
             _ => None,
         }
@@ -239,6 +295,7 @@ impl Command {
             Command::Append(_) => Some("each record goes to its own partition"),
             Command::Truncate(_) => Some("all partitions are truncated"),
             Command::Verify(_) => Some("all partitions are checked"),
+            Command::Repair(_) => Some("all partitions are repaired"),
             Command::Info(_) | Command::DumpIndex(_) => Some("all partitions are shown"),
             _ => None,
         }
@@ -262,10 +319,10 @@ impl GlobalArgs {
             dir: home::directory(&self.dir),
             root: home::directory(&self.dir),
             log: self.log.clone().unwrap_or_default(),
-            place_flags: String::new(),
             output: self.output,
             progress: !self.no_progress && !self.quiet,
             quiet: self.quiet,
+            ..Context::default()
         }
     }
 }
@@ -322,10 +379,11 @@ mod tests {
                     && ["topic", "partition", "to"].contains(&long);
                 // `PROGLOG_TOPIC` is for `read`: it mustn't redirect the scripts that change or check a log. The other
                 // flags describe one input.
-                let is_of_one_run = ["append", "truncate", "info", "verify", "dump-index"]
-                    .contains(&command.get_name())
-                    && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
-                        .contains(&long);
+                let is_of_one_run =
+                    ["append", "truncate", "info", "verify", "repair", "dump-index"]
+                        .contains(&command.get_name())
+                        && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
+                            .contains(&long);
                 // These flags of `topics restore` describe one run, and the variables of the limits are a server's.
                 let is_of_restore = command.get_name() == "restore"
                     && (["from", "append-from", "as", "id", "skip-offsets"].contains(&long)
@@ -364,6 +422,25 @@ mod tests {
                 let variable = format!("PROGLOG_{}", name.to_uppercase().replace('-', "_"));
                 let env = arg.get_env().and_then(|env| env.to_str());
                 assert_eq!(env, Some(variable.as_str()), "{} --{long}", command.get_name());
+            }
+        }
+    }
+
+    #[test]
+    fn hints_know_the_target_flags_of_each_command() {
+        use crate::cli::reporting::suggestions::{SERVER, TOPIC, target_flags};
+
+        let root = command();
+        for above in root.get_subcommands().filter(|it| it.get_name() != "bench") {
+            for leaf in all(above).into_iter().filter(|it| !it.has_subcommands()) {
+                let name = format!("{} {}", above.get_name(), leaf.get_name());
+                let has = |long| leaf.get_arguments().any(|arg| arg.get_long() == Some(long));
+                let flags = target_flags(&name);
+                assert!(has("topic") || !flags.contains(&TOPIC), "{name}");
+                assert!(
+                    has("server") == flags.contains(&SERVER) || name == "topics restore",
+                    "{name}"
+                );
             }
         }
     }

@@ -19,6 +19,7 @@ use super::parsing::settings::{ConfigFile, Settings};
 use super::parsing::typed_flags::TypedFlags;
 use super::reporting::context::Context;
 use super::reporting::exit::Exit;
+use super::reporting::streams::IgnoringClosedPipe;
 
 /// The subcommand that the manual page lists among those that read.
 #[derive(Subcommand, Debug)]
@@ -84,11 +85,17 @@ impl ServerCommand {
         match self {
             ServerCommand::Serve(args) => serve::run(*args, context, out),
             ServerCommand::Dev(args) => dev::run(args, context, out),
-            ServerCommand::Cluster(args) => cluster::run(args, context, out),
-            ServerCommand::Bucket(args) => bucket::run(args, context, out),
+            ServerCommand::Cluster(args) => {
+                cluster::run(args, context, &mut IgnoringClosedPipe::new(out))
+            }
+            ServerCommand::Bucket(args) => {
+                bucket::run(args, context, &mut IgnoringClosedPipe::new(out))
+            }
             ServerCommand::Users(args) => users::run(args, context, out),
-            ServerCommand::Token(args) => token::run(args, context, out),
-            ServerCommand::Acl(args) => acl::run(args, context, out),
+            ServerCommand::Token(args) => {
+                token::run(args, context, &mut IgnoringClosedPipe::new(out))
+            }
+            ServerCommand::Acl(args) => acl::run(args, context, &mut IgnoringClosedPipe::new(out)),
             ServerCommand::Certs(args) => certs::run(args, context, out),
         }
     }

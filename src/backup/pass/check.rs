@@ -75,13 +75,13 @@ impl BackupPass<'_> {
     fn warn_of_lost_start(&self, log: &LogEntry, bounds: &source::Bounds) {
         let lost = bounds.removed_to..bounds.offsets.start;
         if !lost.is_empty() && self.warned.lock().insert(log.id) {
-            tracing::warn!(
-                "log {}: the source has lost {}. The backup keeps what it has of them, until `proglog truncate \
-                 --before {}` for that log of the source accepts the loss",
+            self.observer.warn(&format!(
+                "log {0}: the source has lost {1}. The backup keeps what it has of them, until `proglog truncate \
+                 --before {2} --log {0}` accepts the loss in the source",
                 log.name,
                 offset_range(&lost),
                 lost.end
-            );
+            ));
         }
     }
 

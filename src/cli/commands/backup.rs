@@ -22,6 +22,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::reporting::suggestions::PlaceFlags;
 use crate::cli::system::rescue;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
@@ -190,7 +191,9 @@ pub(super) fn restore(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    let run = &Run::new(context, Stop::watch()?);
+    // The engine's hints are about its source, unless they name another directory.
+    let of_source = Context { place: PlaceFlags::directory(from), ..context.clone() };
+    let run = &Run::new(&of_source, Stop::watch()?);
     let path = &context.root;
     destination::check_local(from)?;
     destination::check_apart(from, path)?;

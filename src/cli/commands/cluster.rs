@@ -166,7 +166,7 @@ fn status(
     if context.is_json() {
         print_json(out, &to_json(&cluster, &reports, rollback.as_ref()))?;
     } else {
-        print(&cluster, &reports, rollback.as_ref(), out)?;
+        context.print_status(out, |text| print(&cluster, &reports, rollback.as_ref(), text))?;
     }
     let has_problem = !cluster.problems.is_empty()
         || cluster.servers.iter().any(|server| server.problem.is_some());

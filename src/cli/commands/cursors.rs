@@ -142,7 +142,14 @@ pub(crate) fn run(
     let target = args.server_mut().target(&context.root)?;
     let log = &target.log_for_cursors(&context.log)?;
     match args.command {
-        CursorsCommand::List { .. } => print(target.cursors(log, None)?, context, out)?,
+        CursorsCommand::List { .. } => {
+            print(target.cursors(log, None)?, context, out)?;
+            // Monitors poll the JSON, and may parse standard error, too.
+            if !context.is_json() {
+                let advice = "--log names another log, and `proglog groups list` shows the groups";
+                target.note_left_out(advice, context);
+            }
+        }
         CursorsCommand::Set(args) => print(vec![set(&target, log, &args, context)?], context, out)?,
         CursorsCommand::Delete { name, expect, .. } => {
             target.delete_cursor(log, &name, expect.map(Offset))?;

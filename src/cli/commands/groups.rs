@@ -45,13 +45,13 @@ pub(crate) fn run(
         GroupsCommand::Reset(args) => reset(&target, &args, context, out)?,
         GroupsCommand::Delete { name, topic: Some(topic), force, .. } => {
             let deleted = target.delete_group_offsets(&name, &topic, force);
-            deleted.map_err(|failure| advise(failure, &name, context))?;
+            deleted.map_err(|failure| advise(failure, &name))?;
             let sentence = format!("deleted the offsets of group {name} in topic {topic}");
             let document = json!({"name": name, "topic": topic.as_str(), "deleted": true});
             target.place().print_result(out, context.output, &sentence, &document)?;
         }
         GroupsCommand::Delete { name, force, .. } => {
-            target.delete_group(&name, force).map_err(|failure| advise(failure, &name, context))?;
+            target.delete_group(&name, force).map_err(|failure| advise(failure, &name))?;
             let document = json!({"name": name, "deleted": true});
             target.place().print_result(
                 out,
@@ -86,7 +86,7 @@ fn reset(
     local_time::note(context, spec.iter().flat_map(|spec| spec.time_points()));
     let options = ResetOptions { to: *to, partition: *partition, dry_run: !yes, force: *force };
     let reset = target.reset_group(name, topic, options);
-    let reset = reset.map_err(|failure| advise(warn_of_shift(failure, options), name, context))?;
+    let reset = reset.map_err(|failure| advise(warn_of_shift(failure, options), name))?;
     let place = &target.place();
     if context.is_json() {
         let document = ResetDocument::of(name, topic.as_str(), options.dry_run, &reset);
@@ -140,8 +140,8 @@ fn warn_of_shift(failure: Failure, options: ResetOptions) -> Failure {
 }
 
 /// Completes the command that a hint suggests for looking at the group.
-fn advise(failure: Failure, group: &str, context: &Context) -> Failure {
-    let command = format!("groups describe {}{}", quoted(group.as_ref()), context.place_flags);
+fn advise(failure: Failure, group: &str) -> Failure {
+    let command = format!("groups describe {}", quoted(group.as_ref()));
     let hint = failure.hint.as_ref().map(|hint| hint.replace("groups describe NAME", &command));
     Failure { hint, ..failure }
 }

@@ -65,7 +65,7 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
         if position > 0 {
             writeln!(out)?;
         }
-        info.print(out)?;
+        context.print_status(out, |text| info.print(text))?;
         note_stop(context, &context.log, info.stop);
     }
     Ok(Exit::Done)
@@ -81,7 +81,7 @@ fn partitions(
     }
     let logs = server.target(&context.root)?.topic(topic)?.logs;
     note_holes(logs.iter().map(|log| &log.name), context);
-    Ok(logs.into_iter().map(|log| Context { log: log.name, ..context.clone() }).collect())
+    Ok(logs.into_iter().map(|log| context.of_log(&log.name)).collect())
 }
 
 /// `directory` keeps what the partitions of a topic have in common, since that takes a pass over all logs to find.

@@ -120,9 +120,8 @@ fn delete(
     if !others.is_empty() {
         let topic = name.topic_name();
         context.note(&format!(
-            "this was only partition {} of topic {topic}; `proglog topics delete {topic} --yes{}` deletes the others",
-            name.partition_number(),
-            context.place_flags
+            "this was only partition {} of topic {topic}; `proglog topics delete {topic} --yes` deletes the others",
+            name.partition_number()
         ));
         note_holes(others.iter().map(|log| &log.name), context);
     }

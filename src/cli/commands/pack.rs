@@ -12,7 +12,6 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{binary_bytes, counted};
 use crate::cli::reporting::place::Place;
-use crate::cli::reporting::streams::stderr;
 use crate::cli::reporting::{progress, recovery_notes};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{
@@ -120,10 +119,8 @@ fn report(
     let Savings { before, after, n_removed } = match packed.map_err(advise) {
         Ok(savings) => savings,
         Err(mut failure) => {
-            let context = Context { log: name.clone(), ..context.clone() };
             failure.message = format!("{name} isn't packed: {}", failure.message);
-            failure.hint = failure.hint.map(|hint| context.for_log(&hint));
-            return Ok(failure.field("log", name.as_str()).report(context.output, &mut stderr()));
+            return Ok(context.of_log(name).report(failure.field("log", name.as_str())));
         }
     };
     let name = name.as_str();

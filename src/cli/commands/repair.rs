@@ -1,30 +1,37 @@
 //! `proglog repair`: prints a plan, and carries it out only with consent: `--yes` for the steps that lose nothing, and
 //! `--accept-loss` for those that lose data.
+//!
+//! Invariant: records are discarded only in the log or the topic that the command names, or else in the default log.
+
+mod report;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use serde::Serialize;
 
+use self::report::{LogRepair, Summary};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json, quoted};
-use crate::cli::reporting::place::{Place, Placed};
+use crate::cli::reporting::suggestions::{Scope, flag};
+use crate::cli::system::readable_records::ReadableRecords;
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{
-    self, CatalogReader, Consent, LogConfig, LogEntry, LogError, LogReader, Offset, RepairStep,
+    CatalogReader, Consent, LogEntry, LogError, LogName, LogReader, RepairStep, Repaired,
 };
-use crate::text::remedy::RESTORE_FIRST;
 
 const DETAILS: &str = "\
 Without --yes it prints a plan and changes nothing. If a backup or a bucket has the damaged records, discard
 nothing: run `proglog backup` or `proglog bucket flush` once more, and then `proglog restore`.
 
   --yes                 cut torn tails, rebuild indexes, remove empty leftovers: loses nothing
-  --yes --accept-loss   also discard the damaged records that the plan names; first their bytes are
+  --yes --accept-loss   also discard the records that the plan names; first their bytes are
                         saved in a quarantine folder; all offsets stay the same
+
+Without --log or --topic, the plan and --yes cover every log of the directory, but --accept-loss only the
+default log. If there are named logs, JSON has the result of each in `logs`; `quarantine` is the default
+log's, and the other fields are about all.
 
 The quarantine folder is DIR.quarantine, next to the log. It is DIR/quarantine if the log's directory is
 a mount point or nothing may be created next to it. New files belong to the log's owner, also if root runs
@@ -35,7 +42,7 @@ Exit codes: 0 nothing is left to do, 7 steps are left that lose nothing, 3 steps
 Examples:
   proglog repair
   proglog repair --yes
-  proglog repair --yes --accept-loss
+  proglog repair --yes --accept-loss --topic orders
   proglog repair --yes --accept-loss --quarantine /var/tmp/quarantine";
 
 /// Show what can be done about damage; do it with --yes
@@ -46,86 +53,140 @@ pub(crate) struct RepairArgs {
     #[arg(short, long)]
     yes: bool,
 
-    /// With --yes: also discard damaged records; their bytes are saved in a quarantine folder
+    /// With --yes: also discard damaged records, in the log or topic that is named, or else in the default log; their
+    /// bytes are saved in a quarantine folder
     #[arg(long)]
     accept_loss: bool,
+
+    /// Repair all partitions of this topic
+    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    pub(crate) topic: Option<LogName>,
 
     /// Where to save damaged files, in a numbered folder for each repair
     #[arg(long, env = "PROGLOG_QUARANTINE", value_name = "DIR")]
     quarantine: Option<PathBuf>,
 }
 
-/// Prints the plan, or the steps that were carried out.
+/// One run of the command in a directory.
+struct Repairer<'a> {
+    args: &'a RepairArgs,
+    reader: &'a CatalogReader,
+    context: &'a Context,
+}
+
+/// Prints the plan, or the steps that were carried out. The last line is the verdict.
 pub(crate) fn run(
     args: RepairArgs,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let outcome = carry_out(&args, context)?;
-    if outcome.done.is_empty() && outcome.left.is_empty() {
-        log_dir::check(&LogReader::open(&context.dir)?, &context.dir)?;
-    }
-    let place = &Place::directory(&context.root);
-    if context.is_json() {
-        print_json(out, &Placed { document: outcome.document(), place })?;
-    } else {
-        outcome.print(place, out)?;
-        if outcome.left.iter().any(could_be_restored) {
-            context.note(RESTORE_FIRST);
-        }
-        if let Some(advice) = outcome.advice(&args) {
-            context.note_for_directory(advice);
-        }
-    }
-    if outcome.done.iter().chain(&outcome.left).any(RepairStep::loses_data) && is_compacted(context)
-    {
-        context.note("this log is compacted: a key whose newest record is lost vanishes, or gets an older value back, also if it was deleted");
-    }
-    if outcome.done.contains(&RepairStep::AcceptIncompleteCopy) {
-        note_damaged_logs(context)?;
-    }
-    Ok(outcome.exit())
-}
-
-/// Whether a step gives up what a backup may still have. An unfinished copy has to be finished instead.
-fn could_be_restored(step: &RepairStep) -> bool {
-    step.loses_data() && *step != RepairStep::AcceptIncompleteCopy
-}
-
-/// Names the logs that an accepted copy leaves damaged: compacted ones that end before their keys' newest values.
-fn note_damaged_logs(context: &Context) -> Result<(), LogError> {
-    let reader = CatalogReader::open(&context.root)?;
-    let dir = quoted(context.root.as_os_str());
-    for entry @ LogEntry { name, .. } in reader.load()?.logs() {
-        if reader.read(entry).is_ok_and(|log| !log.recovery().damage.is_empty()) {
-            context.note(&format!(
-                "{name} is still damaged: `proglog -d {dir} --log={name} repair --yes --accept-loss` accepts it, too"
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Whether the log is set to be compacted, or has been.
-fn is_compacted(context: &Context) -> bool {
-    named_log::find(&context.root, &context.log).is_ok_and(|(_, log)| log.settings.compact)
-        || LogReader::open(&context.dir).is_ok_and(|log| log.pack_status().was_compacted())
-}
-
-fn carry_out(args: &RepairArgs, context: &Context) -> anyhow::Result<Outcome> {
-    if !args.yes {
-        let left = log::plan_repair(&context.dir)?.steps;
-        return Ok(Outcome { planned_only: true, done: Vec::new(), left, quarantine: None });
-    }
-    let _lock = named_log::lock(context, &LogConfig::default())?;
-    let consent = if args.accept_loss { Consent::AcceptLoss } else { Consent::Lossless };
-    let repaired = match &args.quarantine {
-        Some(quarantine) => log::repair_with_quarantine(&context.dir, consent, quarantine),
-        None => log::repair(&context.dir, consent),
+    let (reader, entry) = named_log::entry(context)?;
+    let repairer = Repairer { args: &args, reader: &reader, context };
+    let covers_several = match context.scope {
+        Scope::Unnamed => !matches!(named_log::n_others(context), Ok(0)),
+        Scope::Log(_) => false,
+        Scope::Topic(_) => true,
     };
-    let repaired = repaired.map_err(|error| advise(&error, args.quarantine.as_deref()))?;
-    let quarantine = repaired.quarantine.map(|path| path.display().to_string());
-    Ok(Outcome { planned_only: false, done: repaired.done, left: repaired.left, quarantine })
+    let mut summary = Summary::new(covers_several, !args.yes);
+    if covers_several {
+        repairer.repair_several(&mut summary, out)?;
+    } else {
+        // The default log's own lock keeps a server out.
+        let needs_lock = args.yes && !entry.name.is_default();
+        let _lock = needs_lock.then(|| reader.lock()).transpose()?;
+        summary.add(repairer.repair(&entry)?, context, out)?;
+        named_log::note_others("repair", context);
+    }
+    if context.scope == Scope::Unnamed && summary.catalog_exit.is_none() {
+        named_log::note_unlisted(&reader, context)?;
+    }
+
+    let quarantine = args.quarantine.map(|path| flag("--quarantine", path.as_os_str()));
+    summary.advise(&quarantine.unwrap_or_default(), context);
+    summary.print_verdict(context, out)?;
+    Ok(summary.exit())
+}
+
+impl Repairer<'_> {
+    /// Repairs the topic or all logs, even after one has failed.
+    fn repair_several(&self, summary: &mut Summary, out: &mut impl Write) -> anyhow::Result<()> {
+        let &Repairer { args, reader, context } = self;
+        reader.check_standalone()?;
+        if args.topic.is_none() {
+            match self.repair(&LogEntry::default()) {
+                // The writer may be a server, which has all logs.
+                Err(failure) if failure.exit == Exit::InUse => return Err(failure.into()),
+                repaired => self.add(&LogName::default(), repaired, summary, out)?,
+            }
+        }
+
+        let _lock = args.yes.then(|| reader.lock()).transpose()?;
+        let catalog = match reader.load() {
+            Err(error) if args.topic.is_none() => {
+                summary.catalog_exit = Some(context.report(error.into()));
+                return Ok(());
+            }
+            loaded => loaded?,
+        };
+        let entries = match &args.topic {
+            Some(topic) => catalog.topic(topic).map_err(LogError::from)?,
+            None => catalog.logs().filter(|entry| !entry.name.is_default()).collect(),
+        };
+        for entry in entries {
+            self.add(&entry.name, self.repair(entry), summary, out)?;
+        }
+        Ok(())
+    }
+
+    fn add(
+        &self,
+        log: &LogName,
+        repaired: Result<LogRepair, Failure>,
+        summary: &mut Summary,
+        out: &mut impl Write,
+    ) -> io::Result<()> {
+        let context = &self.context.of_log(log);
+        let repair = repaired.unwrap_or_else(|mut failure| {
+            failure.message = format!("{log}: {}", failure.message);
+            let exit = context.report(failure.field("log", log.as_str()));
+            LogRepair { log: log.clone(), failure: Some(exit), ..LogRepair::default() }
+        });
+        summary.add(repair, context, out)
+    }
+
+    /// Plans the repair of one log, and takes the steps that the flags allow there.
+    fn repair(&self, entry: &LogEntry) -> Result<LogRepair, Failure> {
+        let &Repairer { args, reader, context } = self;
+        let is_named_by_flags = entry.name.is_default() || context.scope != Scope::Unnamed;
+        let Repaired { done, mut left, quarantine } = if args.yes {
+            let accepts_loss = args.accept_loss && is_named_by_flags;
+            let consent = if accepts_loss { Consent::AcceptLoss } else { Consent::Lossless };
+            let quarantine = args.quarantine.as_deref();
+            reader.repair(entry, consent, quarantine).map_err(|error| advise(&error, quarantine))?
+        } else {
+            Repaired { left: reader.plan_repair(entry)?.steps, ..Repaired::default() }
+        };
+        if !is_named_by_flags {
+            // The default log has this step for the whole directory.
+            left.retain(|step| *step != RepairStep::AcceptIncompleteCopy);
+        }
+        if entry.name.is_default() && done.is_empty() && left.is_empty() {
+            log_dir::check(&LogReader::open(&context.root)?, &context.root)?;
+        }
+
+        let was_compacted =
+            || reader.read(entry).is_ok_and(|log| log.pack_status().was_compacted());
+        let loses_data = done.iter().chain(&left).any(RepairStep::loses_data);
+        Ok(LogRepair {
+            log: entry.name.clone(),
+            readable: ReadableRecords::find(&left, reader, entry),
+            may_lose_keys: loses_data && (entry.settings.compact || was_compacted()),
+            done,
+            left,
+            quarantine: quarantine.map(|path| path.display().to_string()),
+            failure: None,
+        })
+    }
 }
 
 /// Names `--quarantine` if the copies can't be written.
@@ -146,145 +207,4 @@ fn advise(error: &LogError, chosen: Option<&Path>) -> Failure {
         return failure;
     }
     failure.hint("--quarantine DIR saves the damaged files elsewhere; it needs free space for their whole segments")
-}
-
-struct Outcome {
-    planned_only: bool,
-    done: Vec<RepairStep>,
-    left: Vec<RepairStep>,
-    quarantine: Option<String>,
-}
-
-impl Outcome {
-    fn loses_data(&self) -> bool {
-        self.left.iter().any(RepairStep::loses_data)
-    }
-
-    fn exit(&self) -> Exit {
-        match self.left.is_empty() {
-            true => Exit::Done,
-            false if self.loses_data() => Exit::Damaged,
-            false => Exit::NeedsRecovery,
-        }
-    }
-
-    fn print(&self, place: &Place, out: &mut impl Write) -> io::Result<()> {
-        for step in &self.done {
-            writeln!(out, "done: {}", step.describe())?;
-        }
-        for step in &self.left {
-            let loss = if step.loses_data() { " (loses data)" } else { "" };
-            let word = if self.planned_only { "planned" } else { "left" };
-            writeln!(out, "{word}: {}{loss}", step.describe())?;
-        }
-        if let Some(quarantine) = &self.quarantine {
-            writeln!(out, "the discarded bytes are in {quarantine}")?;
-        }
-        if self.done.is_empty() {
-            writeln!(out, "{}", self.sentence())?;
-        } else {
-            writeln!(out, "{} ({place})", self.sentence())?;
-        }
-        out.flush()
-    }
-
-    fn sentence(&self) -> String {
-        let done = self.done.len() as u64;
-        let left = self.left.len() as u64;
-        match (done, left) {
-            (0, 0) => "nothing to repair".into(),
-            (_, 0) => format!("{} done, nothing is left to repair", counted(done, "step")),
-            (0, _) if self.planned_only => {
-                format!("{} planned, nothing was changed", counted(left, "step"))
-            }
-            _ => format!("{} done, {} left", counted(done, "step"), counted(left, "step")),
-        }
-    }
-
-    fn advice(&self, args: &RepairArgs) -> Option<&'static str> {
-        if self.left.is_empty() {
-            None
-        } else if !self.loses_data() {
-            Some("`proglog repair --yes` does it")
-        } else if args.accept_loss || args.yes {
-            Some("`proglog repair --yes --accept-loss` does it; intact records aren't touched")
-        } else {
-            Some(
-                "`proglog repair --yes` does what loses nothing, `proglog repair --yes \
-                 --accept-loss` the rest, too; intact records aren't touched",
-            )
-        }
-    }
-
-    fn document(&self) -> RepairDocument<'_> {
-        RepairDocument {
-            changed: !self.done.is_empty(),
-            loses_data: self.loses_data(),
-            done: self.done.iter().map(StepDocument::new).collect(),
-            left: self.left.iter().map(StepDocument::new).collect(),
-            quarantine: self.quarantine.as_deref(),
-        }
-    }
-}
-
-/// The steps that were done and those that are left, as JSON.
-#[derive(Serialize)]
-struct RepairDocument<'a> {
-    changed: bool,
-    loses_data: bool,
-    done: Vec<StepDocument>,
-    left: Vec<StepDocument>,
-    quarantine: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-struct StepDocument {
-    step: &'static str,
-    segment: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    first_offset: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    last_offset: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    bytes: Option<u64>,
-    loses_data: bool,
-    message: String,
-}
-
-impl StepDocument {
-    fn new(step: &RepairStep) -> StepDocument {
-        let last = |end: Offset| Some(end.0.saturating_sub(1));
-        let (name, segment, first_offset, last_offset, bytes) = match step {
-            RepairStep::CutTornTail(tail) => {
-                ("cut_torn_tail", tail.segment, Some(tail.offset.0), None, Some(tail.bytes))
-            }
-            RepairStep::RebuildIndex { segment } => ("rebuild_index", *segment, None, None, None),
-            RepairStep::RemoveEmpty { segment } => ("remove_empty", *segment, None, None, None),
-            RepairStep::GiveUp { segment, offsets, bytes } => {
-                ("give_up", *segment, Some(offsets.start.0), last(offsets.end), Some(*bytes))
-            }
-            RepairStep::GiveUpMore { segment, bytes, .. } => {
-                ("give_up_more", *segment, None, None, Some(*bytes))
-            }
-            RepairStep::Quarantine { segment, bytes } => {
-                ("quarantine", *segment, None, None, Some(*bytes))
-            }
-            RepairStep::AcceptIncompleteCopy => {
-                ("accept_incomplete_copy", Offset(0), None, None, None)
-            }
-            RepairStep::AcceptLostStart { offsets } => {
-                ("accept_lost_start", offsets.start, Some(offsets.start.0), last(offsets.end), None)
-            }
-            RepairStep::AcceptUnknownOutcomes => {
-                ("accept_unknown_outcomes", Offset(0), None, None, None)
-            }
-            RepairStep::AbortTransactions { offset } => {
-                ("abort_transactions", Offset(0), Some(offset.0), None, None)
-            }
-        };
-        let segment = segment.0;
-        let loses_data = step.loses_data();
-        let message = step.describe();
-        StepDocument { step: name, segment, first_offset, last_offset, bytes, loses_data, message }
-    }
 }

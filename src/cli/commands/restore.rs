@@ -105,9 +105,12 @@ pub(crate) fn run(
         includes_deleted: args.include_deleted,
         accepts_loss: args.accept_loss,
     };
+    let mut has_all_keys = Ok(());
     let open = || -> Result<_, Failure> {
         let (target, _) = source::open(from, &choice, context)?;
         removed::warn_of_all(&target, from)?;
+        has_all_keys =
+            target.logs(None)?.iter().try_for_each(|log| source::check_keys(&target, log));
         Ok(target)
     };
     backup::restore(from, open, args.compress, context, out).map_err(|error| {
@@ -117,7 +120,7 @@ pub(crate) fn run(
         }
     })?;
     note_restored_retention(context);
-    rescue::check_intact(from)?;
+    rescue::check_intact(from).and(has_all_keys).map_err(|failure| failure.about(from))?;
     context.note(&format!(
         "`proglog -d {} serve` serves it; add your other flags, such as --kafka-addr",
         quoted(context.root.as_os_str())
@@ -128,21 +131,21 @@ pub(crate) fn run(
 /// Replaces hints that would be taken to be about the directory of `--dir`.
 fn explain(failure: Failure, from: &Path, to: &Path) -> Failure {
     match &*failure.code {
-        "no_such_log" if !is_incomplete(to) => failure.hint("name the DEST of a `proglog backup`"),
+        "no_such_log" if !is_incomplete(to) => failure.hint("name the DEST of a `backup`"),
         _ if failure.exit == Exit::Damaged && is_incomplete(to) => failure.hint(format!(
-            "`proglog -d {} verify --all` lists the damage: repair it there and run this again, or accept what was \
-             copied with `proglog -d {} repair --yes --accept-loss`",
+            "`proglog -d {} verify --all` lists the damage: repair it there and run this again, or accept the copy \
+             without the records, logs and cursors that it lacks, with `proglog -d {} repair --yes --accept-loss`",
             quoted(from.as_os_str()),
             quoted(to.as_os_str())
         )),
-        _ => failure,
+        _ => failure.about(from),
     }
 }
 
 /// A failure, so that no script takes the advice for a restore.
 fn advice() -> Failure {
     Failure::usage("nothing was restored: name a backup, or use it as it is, since it is an ordinary directory").hint(
-        "stop the `proglog backup` that writes to it, then\
+        "stop the `backup` that writes to it, then\
          \n  proglog -d BACKUP verify --all  # check it\
          \n  proglog -d BACKUP serve  # serve it in place\
          \n  proglog -d DIR restore BACKUP && proglog -d DIR serve  # or serve a copy\

@@ -132,7 +132,7 @@ pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> any
     let others =
         context.log.is_default().then(|| named_log::mention(source.n_named(context))).flatten();
     view.subtitle = match (&others, context.log.is_default()) {
-        (Some(others), _) => format!(", beside {others}"),
+        (Some(others), _) => context.complete(&format!(", beside {others}")),
         (None, true) => String::new(),
         (None, false) => format!(", log {}", context.log),
     };

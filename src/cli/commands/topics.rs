@@ -51,7 +51,7 @@ pub(crate) fn run(
             let n_partitions = partitions.unwrap_or(1);
             let topic = target
                 .create_topic(name, n_partitions, settings.change().settings(), *max_logs)
-                .map_err(|failure| advise(failure, name, context))?;
+                .map_err(|failure| advise(failure, name))?;
             let partitions = counted(n_partitions.into(), "partition");
             let sentence = format!("created topic {name} with {partitions}");
             print_result(out, context.output, &sentence, &report::document(&topic))?;
@@ -84,7 +84,7 @@ fn set(
     let before = if partitions.is_some() { target.topic(name).ok() } else { None };
     let topic = target
         .configure_topic(name, *partitions, settings.change(), *max_logs)
-        .map_err(|failure| advise(failure, name, context))?;
+        .map_err(|failure| advise(failure, name))?;
 
     let has_grown = before.is_some_and(|it| it.logs.len() < topic.logs.len());
     let is_compacted = topic.logs.iter().any(|log| log.settings.compact);
@@ -145,12 +145,11 @@ fn check(command: &TopicsCommand) -> Result<(), Failure> {
 }
 
 /// Adds the commands that get a hole out of the way.
-fn advise(failure: Failure, topic: &LogName, context: &Context) -> Failure {
-    let flags = &context.place_flags;
+fn advise(failure: Failure, topic: &LogName) -> Failure {
     let missing = || topic.partition(failure.fields.get("partition")?.as_i64()?.try_into().ok()?);
     match missing().filter(|_| failure.code == "topic_has_hole") {
         Some(log) => failure.hint(format!(
-            "`proglog topics describe {topic}{flags}` shows them, and `proglog logs create {log}{flags}` fills the hole"
+            "`proglog topics describe {topic}` shows them, and `proglog logs create {log}` fills the hole"
         )),
         None => failure,
     }

@@ -24,6 +24,8 @@ Only whole segments are removed: one that holds a record at OFFSET or later stay
 older records may stay, too. `end` empties the log, and offsets continue. Records that a
 holding cursor hasn't read stay, and so do those from the oldest open transaction on.
 
+Without --log or --topic, it truncates only the default log.
+
 With --server it needs `admin`, and `consume` for a time. PROGLOG_SERVER and the configuration file
 count only if the directory holds no standalone log. If they name a server and the default directory
 holds a log, --topic needs --server or --dir.
@@ -91,6 +93,7 @@ pub(crate) fn run(
     let (log, mut offsets) = target.describe(&context.log)?;
     let before = target.resolve_point(&log, &mut offsets, args.before, now_us())?;
     let removal = target.truncate(&log, &offsets, &request(before), context)?;
+    target.note_left_out("--topic truncates one of them", context);
     print(&removal, &target.place(), args.dry_run, context.output, out)?;
     Ok(Exit::Done)
 }

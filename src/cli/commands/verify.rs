@@ -1,9 +1,10 @@
 //! `proglog verify`: reads whole logs and lists what is wrong; changes nothing.
 
+mod advice;
 mod all;
 mod directory;
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::Path;
 
 use clap::Args;
@@ -12,12 +13,12 @@ use serde::Serialize;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::log_failure::replace_node;
-use crate::cli::reporting::output::{binary_bytes, counted, print_json};
+use crate::cli::reporting::output::{binary_bytes, counted, is_zero, print_result};
 use crate::cli::reporting::progress;
+use crate::cli::reporting::suggestions::Scope;
+use crate::cli::system::readable_records::ReadableRecords;
 use crate::cli::system::{log_dir, named_log};
-use crate::log::{self, CatalogReader, Finding, FindingKind, LogName, Report, Verdict};
-use crate::text::remedy::RESTORE_FIRST;
+use crate::log::{CatalogReader, Finding, LogEntry, LogName, Report, Verdict};
 
 const DETAILS: &str = "\
 Checks every frame, checksum, offset and timestamp, and that each index agrees with its store, and
@@ -25,8 +26,9 @@ that the outcomes of the log's transactions are known. Safe while a writer runs;
 not made visible yet aren't checked.
 
 Without --log or --topic, it checks every log of the directory. `--log @default` checks only the default
-log. If there are named logs, the last line and JSON's `verdict` and `findings` are about all logs, and
-JSON has the report of each in `logs`. Its other fields are about the default log.
+log. The last line is the verdict on all that was checked. If there are named logs, JSON's `verdict`,
+`findings` and `readable_records` are about all logs, and `logs` has the report of each. Its other fields
+are about the default log. `readable_records` counts the intact records that a repair would discard.
 
 Exit codes: 0 intact (`sound`), 7 intact but needs recovery (the next writer does it), 3 damaged.
 
@@ -47,87 +49,77 @@ pub(crate) struct VerifyArgs {
     /// Check all partitions of this topic
     #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic, conflicts_with = "all")]
     pub(crate) topic: Option<LogName>,
-
-    /// Whether `--log` is set, even if to the default log.
-    #[arg(skip)]
-    pub(crate) has_log: bool,
 }
 
-/// Prints the findings, then a summary in one line.
+/// The result of one log's check.
+struct Checked {
+    report: Report,
+    /// The intact records that a repair would discard.
+    readable: Option<ReadableRecords>,
+}
+
+/// Prints the findings and the advice. The last line is the verdict.
 pub(crate) fn run(
-    args: VerifyArgs,
+    args: &VerifyArgs,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     if args.all || args.topic.is_some() {
-        // --all wins over a topic from the configuration file.
-        let topic = if args.all { None } else { args.topic.as_ref() };
-        let exits =
-            all::verify(topic, context, |report, context| show(&report, context, true, out))?;
-        return Ok(all::worst(&exits));
+        return directory::verify(args, context, out);
     }
     let n_others = named_log::n_others(context);
-    if !args.has_log && matches!(n_others, Ok(1..)) {
-        return directory::verify(context, out);
+    if context.scope == Scope::Unnamed && matches!(n_others, Ok(1..)) {
+        return directory::verify(args, context, out);
     }
-    let report = with_progress(context, |progress| log::verify(&context.dir, progress))?;
-    check_exists(&report, context)?;
+
+    let (reader, entry) = named_log::entry(context)?;
+    let checked = check(&reader, &entry, context)?;
+    if !context.is_json() {
+        print_findings(&checked, "", context, out)?;
+        advice::of(&checked, context, context).iter().for_each(|note| context.note(note));
+    }
     // A damaged catalog fails only from here on, so that the default log is still checked.
-    if !args.has_log
-        && let Err(error) = &n_others
-    {
-        let failure = Failure::from(error);
-        show_without_catalog(&report, failure.exit, context, out)?;
-        return Err(failure.into());
+    if let Err(error) = n_others {
+        return Ok(end_without_catalog(&checked, error.into(), context, out)?);
     }
-    let exit = show(&report, context, false, out)?;
-    if let Some(others) = named_log::mention(n_others?) {
-        context.note(&format!("without --log, `verify` also checks {others}"));
+    named_log::note_others("verify", context);
+    if context.scope == Scope::Unnamed {
+        named_log::note_unlisted(&reader, context)?;
     }
-    if !args.has_log {
-        all::note_unlisted(&CatalogReader::open(&context.root)?, context)?;
+    let document = VerifyDocument::new(&checked);
+    print_result(out, context.output, &sentence(&checked.report), &document)?;
+    Ok(exit_of(&checked.report))
+}
+
+/// Prints the default log's result so that it can't pass for that of the directory, whose other logs are unknown.
+fn end_without_catalog(
+    checked: &Checked,
+    failure: Failure,
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<Exit> {
+    let exit = Exit::worst([exit_of(&checked.report), context.report(failure)]);
+    let mut document = VerifyDocument::new(checked);
+    if context.scope == Scope::Unnamed {
+        document.verdict = json_word(exit);
     }
+    let default = sentence(&checked.report);
+    let text =
+        format!("{}: {default}\nthe catalog and its named logs: {}", context.log, word(exit));
+    print_result(out, context.output, &text, &document)?;
     Ok(exit)
 }
 
-/// Prints the default log's report so that it can't pass for that of the directory, whose other logs are unknown.
-fn show_without_catalog(
-    report: &Report,
-    catalog_exit: Exit,
-    context: &Context,
-    out: &mut impl Write,
-) -> anyhow::Result<()> {
-    if !context.is_json() {
-        return show(report, context, true, out).map(drop);
-    }
-    let exit = if report.verdict() == Verdict::Damaged { Exit::Damaged } else { catalog_exit };
-    let document = VerifyDocument { verdict: json_word(exit), ..VerifyDocument::new(report) };
-    Ok(print_json(out, &document)?)
-}
-
-/// Fails if a report is that of a directory without a log.
-fn check_exists(report: &Report, context: &Context) -> Result<(), Failure> {
+/// Checks one log, whose segments the context points at.
+fn check(reader: &CatalogReader, entry: &LogEntry, context: &Context) -> Result<Checked, Failure> {
+    let (report, steps) = with_progress(context, |progress| reader.verify(entry, progress))?;
     if report.segments == 0 && !report.live_writer && report.verdict() != Verdict::Damaged {
         return Err(log_dir::failure(&context.dir));
     }
-    Ok(())
-}
-
-/// Prints the report of one log. `is_named` makes the output say which.
-fn show(
-    report: &Report,
-    context: &Context,
-    is_named: bool,
-    out: &mut impl Write,
-) -> anyhow::Result<Exit> {
-    let log = is_named.then(|| context.log.as_str());
-    if context.is_json() {
-        print_json(out, &VerifyDocument { log, ..VerifyDocument::new(report) })?;
-    } else {
-        print_text(report, &log.map(|log| format!("{log}: ")).unwrap_or_default(), out)?;
-        advise(report, context);
-    }
-    Ok(exit_of(report))
+    // `repair` rejects a node's log.
+    let is_repairable = !steps.is_empty() && log_dir::node_of(&context.dir).is_none();
+    let readable = if is_repairable { ReadableRecords::find(&steps, reader, entry) } else { None };
+    Ok(Checked { report, readable })
 }
 
 fn exit_of(report: &Report) -> Exit {
@@ -180,8 +172,13 @@ const fn json_word(exit: Exit) -> &'static str {
     }
 }
 
-fn print_text(report: &Report, prefix: &str, out: &mut impl Write) -> std::io::Result<()> {
-    for finding in &report.findings {
+fn print_findings(
+    checked: &Checked,
+    prefix: &str,
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    for finding in &checked.report.findings {
         writeln!(
             out,
             "{prefix}segment {}, position {}, offset {}: {}: {}",
@@ -192,7 +189,9 @@ fn print_text(report: &Report, prefix: &str, out: &mut impl Write) -> std::io::R
             crate::text::printable::printable(&finding.message)
         )?;
     }
-    writeln!(out, "{prefix}{}", sentence(report))?;
+    if let Some(readable) = &checked.readable {
+        writeln!(out, "{prefix}{}", context.complete(&readable.warning()))?;
+    }
     out.flush()
 }
 
@@ -226,60 +225,6 @@ fn sentence(report: &Report) -> String {
     sentence
 }
 
-/// Says what can be done. `repair` rejects a node's log.
-fn advise(report: &Report, context: &Context) {
-    if report.findings.iter().any(|finding| finding.kind == FindingKind::IncompleteCopy) {
-        return context.note(&log_dir::finish_copy(&context.root));
-    }
-    let node = log_dir::node_of(&context.dir);
-    let is_of_cluster = node.is_some()
-        || report.findings.iter().any(|finding| finding.kind == FindingKind::MemberFile);
-    context.note_for_directory(match report.verdict() {
-        Verdict::Sound if report.findings.is_empty() => return,
-        Verdict::Sound => "move files that aren't the log's out of its directory",
-        Verdict::NeedsRecovery if is_of_cluster => "the node recovers it when it starts",
-        Verdict::NeedsRecovery => "the next append recovers it, and so does `proglog repair --yes`",
-        Verdict::Damaged if is_of_cluster => {
-            let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
-            if has(FindingKind::CorruptRecord) && !has(FindingKind::MemberFile) {
-                context.note(
-                    "a running node mends damaged records from its peers, once a read or its scrub has found them; \
-                     the next note applies only if the node doesn't start, or if `proglog cluster status` says so",
-                );
-            }
-            return context.note(&replace_node(node.unwrap_or(&context.dir)));
-        }
-        Verdict::Damaged => return advise_on_damage(report, context),
-    });
-}
-
-/// Names the remedies for damage in a standalone log, the exact one first.
-fn advise_on_damage(report: &Report, context: &Context) {
-    let damage = || report.findings.iter().filter(|finding| finding.kind.is_damage());
-    let is_revival = |finding: &Finding| finding.kind == FindingKind::RevivedKeys;
-    if !damage().all(is_revival) {
-        context.note(RESTORE_FIRST);
-        context.note_for_directory(
-            "intact records stay readable; `proglog repair` shows what else can be done",
-        );
-    }
-    let oldest = report.lowest_offset;
-    if damage()
-        .any(|finding| finding.kind == FindingKind::MissingRecords && finding.offset < oldest)
-    {
-        context.note_for_directory(&format!(
-            "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` for this log accepts \
-             that. Until then, backups keep those records"
-        ));
-    }
-    if damage().any(is_revival) {
-        context.note(
-            "restore the whole log from a backup, or delete those keys again. The next compaction ends this finding, \
-             but keeps the keys",
-        );
-    }
-}
-
 /// The report as JSON.
 #[derive(Serialize)]
 struct VerifyDocument<'a> {
@@ -293,6 +238,8 @@ struct VerifyDocument<'a> {
     next_offset: u64,
     unchecksummed: u64,
     lost: u64,
+    #[serde(skip_serializing_if = "is_zero")]
+    readable_records: u64,
     live_writer: bool,
     findings: Vec<FindingDocument<'a>>,
     findings_not_shown: u64,
@@ -311,7 +258,7 @@ struct FindingDocument<'a> {
 }
 
 impl<'a> VerifyDocument<'a> {
-    fn new(report: &'a Report) -> VerifyDocument<'a> {
+    fn new(Checked { report, readable }: &'a Checked) -> VerifyDocument<'a> {
         VerifyDocument {
             log: None,
             verdict: json_word(exit_of(report)),
@@ -322,6 +269,7 @@ impl<'a> VerifyDocument<'a> {
             next_offset: report.next_offset.0,
             unchecksummed: report.unchecksummed,
             lost: report.lost,
+            readable_records: readable.as_ref().map_or(0, |readable| readable.count),
             live_writer: report.live_writer,
             findings: report.findings.iter().map(FindingDocument::new).collect(),
             findings_not_shown: report.untold,

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 
 use clap::Command;
 
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{counted, quoted};
-use crate::cli::reporting::topic_notes::place_flags;
 use crate::cli::target::Target;
 use crate::log::LogName;
 
@@ -19,6 +19,7 @@ const DESTRUCTIVE: [&str; 5] = ["truncate", "repair", "restore", "delete", "set"
 pub(crate) fn hint(
     name: &str,
     target: &Target,
+    context: &Context,
     root: Command,
     words: &[OsString],
 ) -> Option<String> {
@@ -26,7 +27,7 @@ pub(crate) fn hint(
     let topic = LogName::parse_topic(topic).ok()?;
     let number: u32 = number.parse().ok()?;
     let logs = target.logs_covered_by(&topic).ok()?;
-    let describe = format!("`proglog topics describe {topic}{}` shows", place_flags(words));
+    let describe = context.complete(&format!("`proglog topics describe {topic}` shows"));
     let Some(log) = logs.iter().find(|log| log.name.partition_number() == number) else {
         let last = logs.last()?.name.partition_number();
         // The usual hint says how to create a log: one that fills a hole, `app-2` beside `app`, or `events-2026`.

@@ -3,10 +3,10 @@
 use std::ops::Range;
 use std::path::Path;
 
-use super::context::for_log;
 use super::exit::Exit;
 use super::failure::Failure;
 use super::output::quoted;
+use super::suggestions::{PlaceFlags, Scope, complete};
 #[cfg(feature = "program")]
 use crate::backup::KafkaCopyError;
 use crate::backup::{BackupError, SourceError};
@@ -17,6 +17,7 @@ use crate::log::copies::backup::MAX_GAP_RECORDS;
 use crate::log::copies::backup::kafka_record::Unstorable;
 use crate::log::{LogError, LogName, Offset};
 use crate::text::error_class::ErrorClass;
+use crate::text::words::offset_range;
 
 const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new one in \
                           another directory";
@@ -94,10 +95,11 @@ fn hint(error: &BackupError) -> Option<String> {
         BackupError::NothingInCommon { log, lacks_whole_topic, backup } => {
             restore_or_delete(log, *lacks_whole_topic, backup)
         }
-        BackupError::Gap { lost, .. } if lost.end.since(lost.start) <= MAX_GAP_RECORDS => {
-            "add --accept-loss to mark these records as lost and continue, or start another backup in a new directory"
-                .into()
-        }
+        BackupError::Gap { log, lost } if lost.end.since(lost.start) <= MAX_GAP_RECORDS => format!(
+            "add --accept-loss to accept that the backup never gets {} of {log}, which it then marks as lost; or \
+             start another backup in a new directory",
+            offset_range(lost)
+        ),
         BackupError::Gap { .. } => {
             "too many records are missing to mark them as lost: start another backup in a new directory".into()
         }
@@ -114,12 +116,14 @@ fn hint(error: &BackupError) -> Option<String> {
         }
         BackupError::PassedCursor { .. } => "run the command again, or delete records less often".into(),
         BackupError::MissingKeys { log, backup } => format!(
-            "finish the copy from a source that has the whole log. To accept the copy as it is instead, run \
+            "finish the copy from a source that has the whole log. To accept instead that the copy lacks some keys, and has \
+             outdated values of others, run \
              `proglog -d {} --log {log} repair --yes --accept-loss`, and then the same command without --log",
             quoted(backup.as_os_str())
         ),
         BackupError::LeftUnfinished { backup, .. } => format!(
-            "run the command once without --log and --exclude, or accept the copy as it is with \
+            "run the command once without --log and --exclude, or accept the copy without the records, logs and \
+             cursors that it lacks, with \
              `proglog -d {} repair --yes --accept-loss`",
             quoted(backup.as_os_str())
         ),
@@ -127,7 +131,9 @@ fn hint(error: &BackupError) -> Option<String> {
             "an earlier run set this copy of the log aside. To copy the whole log again, move {} out of the backup",
             quoted(dir.as_os_str())
         ),
-        BackupError::InLog { log, cause } => for_log(log, &hint(cause)?),
+        BackupError::InLog { log, cause } => {
+            complete(&hint(cause)?, &PlaceFlags::default(), &Scope::Log(log.clone()))
+        }
         BackupError::LostOutcomes { cause }
         | BackupError::OutsideOfCut { cause }
         | BackupError::InManyPartitions { cause, .. } => hint(cause)?,
@@ -150,7 +156,7 @@ fn hint_for_destination(error: &LogError, backup: &Path) -> Option<String> {
         LogError::ClusterMember { .. } | LogError::NotADirectory { .. } => {
             Some("name another directory as DEST".into())
         }
-        _ => Failure::from(error).hint,
+        _ => Failure::from(error).about(backup).hint,
     }
 }
 
@@ -224,13 +230,14 @@ fn kafka_hint(error: &KafkaCopyError) -> Option<String> {
         ),
         KafkaCopyError::Gap { is_compacted, .. } => {
             let effect = match is_compacted {
-                true => "discard the copy of this compacted partition and copy what Kafka still has",
-                false => "mark these records as lost and continue",
+                true => "discard the copy of this compacted partition, with the records that only it has, and copy what Kafka still has",
+                false => "accept that the copy never gets these records, which it then marks as lost",
             };
             format!("add --accept-loss to {effect}, or start another backup in a new directory")
         }
         KafkaCopyError::MissedDeletes { .. } => {
-            "add --accept-loss to discard the copy of this partition and copy what Kafka still has. To prevent this, \
+            "add --accept-loss to discard the copy of this partition, with the records that only it has, and copy what \
+             Kafka still has. To prevent this, \
              raise delete.retention.ms above the time between two runs, and above the time that a first copy takes"
                 .into()
         }
@@ -248,7 +255,7 @@ fn kafka_hint(error: &KafkaCopyError) -> Option<String> {
         }
         KafkaCopyError::UnstorableGroups { .. } => {
             "commit those offsets under another name or with less metadata, and delete the old ones in Kafka; or add \
-             --accept-loss"
+             --accept-loss to accept that the copy lacks those offsets of the groups"
                 .into()
         }
         KafkaCopyError::UnreadableGroups { cause, .. } => cause.hint.as_deref().unwrap_or("run the command again").into(),
@@ -272,7 +279,8 @@ fn remedy(offset: Offset, reason: &Unstorable) -> String {
         }
         _ => format!(
             "delete the partition's records before offset {} in Kafka with kafka-delete-records, and add \
-             --accept-loss. For a compacted topic, that also removes those records from the copy, so first produce \
+             --accept-loss to accept that the copy never gets those that it lacks. For a compacted topic, \
+             that also removes those records from the copy, so first produce \
              again the keys that you need",
             offset.next()
         ),
@@ -296,7 +304,7 @@ mod tests {
         let named =
             Failure::from(&BackupError::InLog { log: LogName::new("orders").unwrap(), cause });
         assert_eq!(named.message, format!("orders wasn't copied completely: {}", direct.message));
-        assert_eq!(named.hint.unwrap(), "`proglog --log=orders info` shows what the log holds");
+        assert_eq!(named.hint.unwrap(), "`proglog info --log orders` shows what the log holds");
         assert_eq!(named.fields, direct.field("log", "orders").fields);
     }
 }

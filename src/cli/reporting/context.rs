@@ -3,48 +3,26 @@
 use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
 
+use super::exit::Exit;
+use super::failure::Failure;
 use super::output::OutputFormat;
 use super::streams::stderr;
+use super::suggestions::{PlaceFlags, Scope, complete, without_passwords};
 use crate::log::LogName;
 use crate::text::printable::printable;
 
-/// The subcommands that take `--log`.
-pub(crate) const LOG_COMMANDS: [&str; 11] = [
-    "append",
-    "read",
-    "info",
-    "verify",
-    "repair",
-    "truncate",
-    "pack",
-    "dump-index",
-    "top",
-    "cursors",
-    "backup",
-];
-
-/// The commands that hints suggest if a log, a topic, a group or a transaction is missing, or exists already.
-const CATALOG_COMMANDS: [&str; 8] = [
-    "logs list",
-    "logs create NAME",
-    "logs set NAME",
-    "topics list",
-    "topics create NAME",
-    "topics set NAME",
-    "groups list",
-    "transactions list",
-];
-
 /// The values of the global flags.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Context {
     /// The directory with the segments: `--dir` itself, or the named log's directory in it.
     pub(crate) dir: PathBuf,
     /// The directory that `--dir` names.
     pub(crate) root: PathBuf,
     pub(crate) log: LogName,
-    /// The flags that were typed to name a directory or a server, each after a space. Suggested commands need them, too.
-    pub(crate) place_flags: String,
+    /// The directory or the server that the commands in hints are about.
+    pub(crate) place: PlaceFlags,
+    /// The logs that they are about.
+    pub(crate) scope: Scope,
     pub(crate) output: OutputFormat,
     /// Whether progress bars are allowed. They also need a terminal.
     pub(crate) progress: bool,
@@ -53,37 +31,54 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// The context for one of the logs of a command that covers several.
+    pub(crate) fn of_log(&self, log: &LogName) -> Context {
+        Context { log: log.clone(), scope: Scope::Log(log.clone()), ..self.clone() }
+    }
+
+    /// The context for hints that aren't about the command's own log or topic.
+    pub(crate) fn of_all_logs(&self) -> Context {
+        Context { scope: Scope::Unnamed, ..self.clone() }
+    }
+
+    /// Completes the commands in a text with this context's target.
+    pub(crate) fn complete(&self, text: &str) -> String {
+        complete(text, &self.place, &self.scope)
+    }
+
+    /// Completes the commands in the hint of a failure. A server's message may suggest some, too.
+    pub(crate) fn complete_hint(&self, failure: Failure) -> Failure {
+        let hint = failure.hint.as_ref().map(|hint| self.complete(hint));
+        Failure { message: self.complete(&failure.message), hint, ..failure }
+    }
+
     /// Prints a note on standard error, unless `--quiet` is given.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
+            let text = without_passwords(&self.complete(text));
             // If standard error is closed, there is no way to report that.
-            let _ = stderr()
-                .write_all(format!("note: {}\n", printable(&self.for_log(text))).as_bytes());
+            let _ = stderr().write_all(format!("note: {}\n", printable(&text)).as_bytes());
         }
     }
 
-    /// Like [`for_log`], with the log that `--log` names.
-    pub(crate) fn for_log(&self, text: &str) -> String {
-        for_log(&self.log, text)
+    /// Prints a failure after which the command goes on, and returns its exit code.
+    pub(crate) fn report(&self, failure: Failure) -> Exit {
+        self.complete_hint(failure).report(self.output, &mut stderr())
     }
 
-    /// Adds the place to the commands for logs, topics, groups and transactions that a text suggests.
-    pub(crate) fn for_place(&self, text: &str) -> String {
-        CATALOG_COMMANDS.into_iter().fold(text.to_owned(), |text, command| {
-            let placed = format!("`proglog {command}{}`", self.place_flags);
-            text.replace(&format!("`proglog {command}`"), &placed)
-        })
-    }
-
-    /// Prints a note of a command that works on a directory, and names that directory in the commands that it suggests
-    /// for the same log.
-    pub(crate) fn note_for_directory(&self, text: &str) {
-        let placed = format!("`proglog{} ", self.place_flags);
-        let text = ["repair", "truncate"].into_iter().fold(text.to_owned(), |text, command| {
-            let suggested = format!("`proglog {command}");
-            text.replace(&suggested, &self.for_log(&suggested).replace("`proglog ", &placed))
-        });
-        self.note(&text);
+    /// Prints a status, whose problems may be those of any log, and completes the commands in it.
+    pub(crate) fn print_status(
+        &self,
+        out: &mut impl Write,
+        print: impl FnOnce(&mut Vec<u8>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut text = Vec::new();
+        print(&mut text)?;
+        let context = self.of_all_logs();
+        for line in String::from_utf8_lossy(&text).lines() {
+            writeln!(out, "{}", context.complete(line))?;
+        }
+        out.flush()
     }
 
     /// Whether the user would see a progress bar.
@@ -94,14 +89,4 @@ impl Context {
     pub(crate) fn is_json(&self) -> bool {
         self.output == OutputFormat::Json
     }
-}
-
-/// Adds `--log` to the commands that a text suggests, which would otherwise be for the default log.
-pub(super) fn for_log(log: &LogName, text: &str) -> String {
-    if log.is_default() {
-        return text.to_owned();
-    }
-    LOG_COMMANDS.into_iter().fold(text.to_owned(), |text, command| {
-        text.replace(&format!("`proglog {command}"), &format!("`proglog --log={log} {command}"))
-    })
 }

@@ -45,10 +45,24 @@ impl Exit {
         self as u8
     }
 
+    /// The exit code of a command that has checked several logs.
+    pub(crate) fn worst(exits: impl IntoIterator<Item = Exit>) -> Exit {
+        let severity = |exit: &Exit| match exit {
+            Exit::Done => 0,
+            Exit::NeedsRecovery => 1,
+            Exit::Failed => 3,
+            Exit::Damaged => 4,
+            _ => 2,
+        };
+        exits.into_iter().max_by_key(severity).unwrap_or(Exit::Done)
+    }
+
     /// The explanation in the manual.
     pub(crate) const fn meaning(self) -> &'static str {
         match self {
-            Exit::Done => "done; also if the reader of standard output has closed it",
+            Exit::Done => {
+                "done; also if the reader of standard output has closed it, unless the command has a verdict, as `verify` has"
+            }
             Exit::Failed => {
                 "failed: an error of the input, the system or the network; also if `acl check` denies, \
                  `token inspect --key` rejects, `cluster status --check` finds a problem, or the command of `read` fails"

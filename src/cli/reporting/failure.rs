@@ -10,11 +10,12 @@ use serde_json::{Map, Value};
 
 use super::exit::Exit;
 use super::output::{OutputFormat, print_json};
+use super::suggestions::{PlaceFlags, Scope, complete, without_passwords};
 use crate::log::LogError;
 use crate::text::printable::printable;
 
 /// An error as it is reported to the user.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Failure {
     #[serde(skip)]
     pub(crate) exit: Exit,
@@ -58,8 +59,15 @@ impl Failure {
     }
 
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Failure {
-        self.hint = Some(hint.into());
+        self.hint = Some(without_passwords(&hint.into()));
         self
+    }
+
+    /// States that the commands in the hint are about another directory than the caller's, such as a backup.
+    pub(crate) fn about(self, dir: &Path) -> Failure {
+        let place = PlaceFlags::directory(dir);
+        let hint = self.hint.as_ref().map(|hint| complete(hint, &place, &Scope::Unnamed));
+        Failure { hint, ..self }
     }
 
     /// Puts a warning before the hint, if a server may have made a change although its call has failed.

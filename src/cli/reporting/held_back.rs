@@ -18,7 +18,7 @@ pub(crate) fn note_stop(context: &Context, log: &LogName, stop: Option<ReadStop>
             // The directory's catalog doesn't have the transaction's id.
             _ => "",
         };
-        context.note(&context.for_place(&format!("{prefix}{stop}{hint}")));
+        context.note(&format!("{prefix}{stop}{hint}"));
     });
 }
 

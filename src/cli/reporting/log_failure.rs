@@ -56,13 +56,13 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
             "`proglog logs list` shows the logs, and `proglog logs create NAME` creates one".into(),
         ),
         "evicted" => Some("only the server reads evicted records: add --server HOST:PORT".into()),
-"log_exists" => Some("`proglog logs set NAME` changes its settings".into()),
+        "log_exists" => Some("`proglog logs set NAME` changes its settings".into()),
         "no_such_topic" => Some(
             "`proglog topics list` shows the topics, and `proglog topics create NAME` creates one"
                 .into(),
         ),
         "topic_exists" => Some("`proglog topics set NAME` changes its partitions and settings".into()),
-        "bad_partitions" => Some("choose a number in that range; `proglog topics set` adds partitions, and removes none".into()),
+        "bad_partitions" => Some("choose a number in that range; `topics set` adds partitions, and removes none".into()),
         "no_such_cursor" => Some("`proglog cursors list` shows those of the log".into()),
         "cursor_mismatch" => {
             Some("another reader has changed it; `proglog cursors list` shows where it is".into())
@@ -78,7 +78,7 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
         }
         "group_active" => Some(
             "stop its consumers, which `proglog groups describe NAME` shows; if they are gone for good, \
-             `proglog groups reset` and `delete` take --force"
+             `groups reset` and `groups delete` take --force"
                 .into(),
         ),
         "offset_mismatch" => {
@@ -144,9 +144,11 @@ fn hint(error: &LogError) -> Option<String> {
              server has evicted records to a bucket, that would lose them: use \
              `proglog -d DIR restore URL --take-over --yes`"
         }
-        LogError::Catalog(CatalogError::LogMissing { .. }) => {
-            "restore that directory from a backup, or give the log up with `proglog logs delete NAME --yes`. If only its \
-             segments are gone, `proglog repair --log NAME` may let it continue at its old end"
+        LogError::Catalog(CatalogError::LogMissing { name, .. }) => {
+            return Some(format!(
+                "restore that directory from a backup, or give the log up with `proglog logs delete {name} --yes`. If \
+                 only its segments are gone, `proglog repair --log {name}` may let it continue at its old end"
+            ));
         }
         LogError::Catalog(CatalogError::TooManyLogs { .. }) => "delete a log, or raise --max-logs",
         LogError::Catalog(CatalogError::TooManyPartitions { .. }) => {

@@ -2,6 +2,7 @@
 //!
 //! - Results: `output` (text and JSON), `place`, `applied_settings`, `streams` (standard streams), `context` (the global flags).
 //! - Errors: `failure` and `exit` (exit codes); `log_failure`, `client_failure` and `backup_failure` add hints.
+//!   `suggestions` completes the commands in hints and notes.
 //! - Diagnostics: `logging`, `log_queue`, `traces` (OpenTelemetry), `progress`, `recovery_notes`,
 //!   `retention_notes`, `held_back`.
 
@@ -21,6 +22,7 @@ pub(super) mod progress;
 pub(super) mod recovery_notes;
 pub(super) mod retention_notes;
 pub(super) mod streams;
+pub(super) mod suggestions;
 pub(super) mod topic_notes;
 
 #[cfg(feature = "program")]

@@ -106,6 +106,38 @@ pub(crate) fn stdout() -> io::Result<BufWriter<BlockingStream<File>>> {
     Ok(BufWriter::with_capacity(64 * 1024, BlockingStream(File::from(descriptor))))
 }
 
+/// Standard output for a command whose exit code is a verdict. Once the reader has closed it, the rest of the output is
+/// dropped, and the command runs to its end.
+pub(crate) struct IgnoringClosedPipe<W> {
+    out: W,
+    is_closed: bool,
+}
+
+impl<W: Write> IgnoringClosedPipe<W> {
+    pub(crate) const fn new(out: W) -> IgnoringClosedPipe<W> {
+        IgnoringClosedPipe { out, is_closed: false }
+    }
+
+    fn unless_closed(&mut self, call: impl FnOnce(&mut W) -> io::Result<()>) -> io::Result<()> {
+        if self.is_closed {
+            return Ok(());
+        }
+        let result = call(&mut self.out);
+        self.is_closed = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::BrokenPipe);
+        if self.is_closed { Ok(()) } else { result }
+    }
+}
+
+impl<W: Write> Write for IgnoringClosedPipe<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.unless_closed(|out| out.write_all(bytes)).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.unless_closed(Write::flush)
+    }
+}
+
 /// Prints help or a usage error. clap can do that by itself, in color, but stops halfway if the stream is non-blocking.
 pub(crate) fn print_of_clap(error: &clap::Error) -> io::Result<()> {
     let is_error = error.use_stderr();

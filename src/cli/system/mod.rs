@@ -3,6 +3,7 @@
 //! - `signals` handles SIGINT and SIGTERM, `stop` ends a copy at one, and `file_limit` raises the limit on open files.
 //! - `log_dir` recognizes a log directory; `log_files` keeps a log's files from being used as input or output.
 //! - `unfinished_copy` rejects a backup that lacks a part of a topic, and `rescue` reads a damaged directory.
+//! - `readable_records` counts the intact records that a repair would discard.
 //! - `blocking_client` wraps the async gRPC client for synchronous commands.
 //! - `running_server` finds the server that has a directory.
 //! - `temporary_file` writes files of keys and users, so that they appear whole.
@@ -11,6 +12,7 @@ pub(super) mod file_limit;
 pub(super) mod log_dir;
 pub(super) mod log_files;
 pub(super) mod named_log;
+pub(super) mod readable_records;
 pub(super) mod rescue;
 pub(super) mod signals;
 pub(super) mod stop;

@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
-use super::{log_files, rescue};
+use super::{log_dir, log_files, rescue};
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
+use crate::cli::reporting::suggestions::Scope;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::log::{
     CatalogError, CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet,
@@ -46,7 +48,7 @@ pub(crate) fn partitions(context: &Context, topic: &LogName) -> anyhow::Result<V
     for entry in catalog.topic(topic).map_err(LogError::from)? {
         let dir = reader.locate(entry)?;
         log_files::check_output(&dir)?;
-        partitions.push(Context { dir, log: entry.name.clone(), ..context.clone() });
+        partitions.push(Context { dir, ..context.of_log(&entry.name) });
     }
     note_holes(partitions.iter().map(|partition| &partition.log), context);
     Ok(partitions)
@@ -64,9 +66,24 @@ pub(crate) fn find(root: &Path, name: &LogName) -> Result<(CatalogReader, LogEnt
     Ok((catalog, entry))
 }
 
-/// Keeps a server out while a named log is written. The default log's own lock does that for it.
-pub(crate) fn lock(context: &Context, config: &LogConfig) -> Result<Option<LogSet>, LogError> {
-    (!context.log.is_default()).then(|| LogSet::open(&context.root, config.clone())).transpose()
+/// Like [`find`], for the context's log. The default log is found even if the catalog is damaged.
+pub(crate) fn entry(context: &Context) -> Result<(CatalogReader, LogEntry), LogError> {
+    if context.log.is_default() {
+        return Ok((CatalogReader::open(&context.root)?, LogEntry::default()));
+    }
+    find(&context.root, &context.log)
+}
+
+/// The named log whose file a failure is about, if the command wasn't given one.
+pub(crate) fn of_failure(failure: &Failure, context: &Context) -> Option<LogName> {
+    let path = Path::new(failure.fields.get("path")?.as_str()?);
+    if !context.log.is_default() || !path.starts_with(&context.root) {
+        return None;
+    }
+    let reader = CatalogReader::open(&context.root).ok()?;
+    let catalog = reader.load().ok()?;
+    let mut named = catalog.logs().filter(|log| !log.name.is_default());
+    named.find(|log| path.starts_with(reader.path_of(log))).map(|log| log.name.clone())
 }
 
 /// Opens a log for writing, with its own settings, and the lock to keep meanwhile.
@@ -93,4 +110,28 @@ pub(crate) fn n_others(context: &Context) -> Result<u64, LogError> {
 /// Mentions other logs, if there are any.
 pub(crate) fn mention(n_others: u64) -> Option<String> {
     (n_others > 0).then(|| format!("{}; see `proglog logs list`", counted(n_others, "named log")))
+}
+
+/// Says that a command which was given the default log would otherwise cover the named ones, too.
+pub(crate) fn note_others(command: &str, context: &Context) {
+    if context.scope != Scope::Unnamed
+        && let Some(others) = n_others(context).ok().and_then(mention)
+    {
+        context.note(&format!("without --log, `{command}` also checks {others}"));
+    }
+}
+
+/// Reports the directories of logs that the catalog doesn't have.
+pub(crate) fn note_unlisted(reader: &CatalogReader, context: &Context) -> Result<(), LogError> {
+    let advice = match log_dir::node_of(&context.root) {
+        Some(_) => "isn't in the node's checkpoint, and wasn't checked; leave it to the node",
+        None => {
+            "isn't in the catalog, and wasn't checked; --dir reads it. It may be the only copy of its records, such as \
+             one that a backup has set aside"
+        }
+    };
+    for path in reader.unlisted()? {
+        context.note(&format!("{} {advice}", path.display()));
+    }
+    Ok(())
 }

@@ -1,10 +1,13 @@
 //! Commands that read a damaged directory deliver what is there, say what may be missing, and exit with 3.
 
+use std::ops::Range;
 use std::path::Path;
 
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::log::{CatalogReader, LogError};
+use crate::log::{CatalogReader, LogError, LogName, Offset};
 use crate::text::error_class::ErrorClass;
+use crate::text::words::offset_range;
 
 fn is_damage(error: &LogError) -> bool {
     ErrorClass::of(error) == ErrorClass::Damaged
@@ -30,4 +33,16 @@ pub(crate) fn by_folders(root: &Path) -> Option<CatalogReader> {
     let reader = CatalogReader::open(root).ok()?;
     reader.load().err().filter(is_damage)?;
     reader.by_folders().ok()
+}
+
+/// The failure of a command that needs all keys of a compacted log, if that has lost its oldest segments.
+pub(crate) fn lost_keys(log: &LogName, lost: &Range<Offset>) -> Failure {
+    let message =
+        format!("the compacted log {log} has lost {}, so keys may be missing", offset_range(lost));
+    let hint = format!(
+        "restore the log from a backup, or accept that those keys are lost with `proglog truncate --before {} --log \
+         {log}`",
+        lost.end
+    );
+    Failure::new(Exit::Damaged, "damaged", message).hint(hint).field("log", log.as_str())
 }

@@ -126,8 +126,10 @@ impl Directory {
                 let damage =
                     log.recovery().damage.first().map(|damage| format!("damaged: {damage}"));
                 let damage = damage.or_else(|| Some(log.outcomes_damage()?.to_string()));
-                LogSummary::of(entry, &log.segments(), damage)
-                    .with_stable_offset(log.stable_offset())
+                let summary = LogSummary::of(entry, &log.segments(), damage);
+                // A log that has lost its last segment ends behind the others, and a read has to report that.
+                let append_offset = summary.append_offset.max(log.append_offset());
+                LogSummary { append_offset, ..summary }.with_stable_offset(log.stable_offset())
             }
             Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
         };

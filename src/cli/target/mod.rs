@@ -3,8 +3,8 @@
 //! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors`
 //! their cursors, `groups` consumer groups, and `transactions` those of Kafka's producers. `records` has offsets and
 //! frames, `scans` reads records in parts, and `truncation` removes segments. `directory` keeps a directory's files
-//! open between calls, and `backup_source` lets a backup read a target. `other_topics` says where the records are if
-//! the default log has none.
+//! open between calls, and `backup_source` lets a backup read a target. `other_topics` names the topics that a
+//! command on the default log leaves out.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
 

@@ -1,22 +1,45 @@
-//! Tells a user who reads the empty default log where the records are.
+//! Tells the user of the default log where the other records are.
+
+use std::collections::BTreeSet;
 
 use super::Target;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::named;
+use crate::cli::reporting::suggestions::Scope;
 use crate::log::{LogName, LogSummary};
 
 /// The most topics that the note names. It spares a directory with thousands of logs from opening them all.
 const MAX_NAMED: usize = 5;
 
 impl Target {
+    /// For a command on the default log: names the topics that it has left out, if there are any. It is only for a
+    /// note, so failures are ignored.
+    pub(crate) fn left_out(&self) -> Option<String> {
+        let logs = self.logs(None).ok()?;
+        let logs = logs.iter().map(|log| &log.name).filter(|name| !name.is_default());
+        let topics = Vec::from_iter(BTreeSet::from_iter(logs.map(LogName::topic)));
+        Some(format!("this covers only the default log, not the {}", named("topic", &topics)?))
+    }
+
+    /// Prints [`Target::left_out`] and the advice, unless the command was given a log or a topic.
+    pub(crate) fn note_left_out(&self, advice: &str, context: &Context) {
+        if !context.quiet
+            && context.scope == Scope::Unnamed
+            && let Some(left_out) = self.left_out()
+        {
+            context.note(&format!("{left_out}; {advice}"));
+        }
+    }
+
     /// If the context's log is the default one and is empty, names the topics that have records, and how `command`
-    /// shows them. It is only a note, so failures are ignored.
-    pub(crate) fn note_other_topics(&self, command: &str, context: &Context) {
+    /// shows them. Returns whether it has. It is only a note, so failures are ignored.
+    pub(crate) fn note_other_topics(&self, command: &str, context: &Context) -> bool {
         if context.quiet || !context.log.is_default() {
-            return;
+            return false;
         }
         let topics = self.topics_beside_empty_default().unwrap_or_default();
-        let Some(first) = topics.first() else { return };
+        let Some(first) = topics.first() else { return false };
         let names = Vec::from_iter(topics.iter().take(MAX_NAMED).map(LogName::as_str)).join(", ");
         let others = match topics.len() {
             1 => format!("the topic {names} has"),
@@ -24,9 +47,9 @@ impl Target {
             _ => format!("the topics {names} and others have"),
         };
         context.note(&format!(
-            "the default log is empty, but {others} records: try `proglog {command} --topic {first}{}`",
-            context.place_flags
+            "the default log is empty, but {others} records: try `proglog {command} --topic {first}`"
         ));
+        true
     }
 
     /// The first topics with records; none if the default log has records.

@@ -91,7 +91,10 @@ impl Target {
                 let damage = damage.map(|damage| LogError::Corrupt(damage).into());
                 let offsets = reader.first_readable()..reader.stable_offset();
                 let stop = reader.stop();
-                let first_lost = reader.lost_start()?.map(|lost| lost.start);
+                // The loss of records that a client has deleted is none.
+                let deleted_to = || dir.entry(&log.name).unwrap_or_default().deleted_to;
+                let lost = reader.lost_start()?.filter(|lost| lost.end > deleted_to());
+                let first_lost = lost.map(|lost| lost.start);
                 let append_offset = reader.append_offset();
                 Ok(Bounds { offsets, append_offset, stop, damage, first_lost })
             }
@@ -103,7 +106,7 @@ impl Target {
                 let damage = status.refusal.filter(|(code, _)| code == "damaged");
                 let damage = damage.map(|(code, message)| {
                     Failure::new(Exit::Damaged, code, message)
-                        .hint("stop the server and run `proglog repair` on its directory")
+                        .hint("stop the server and run `proglog repair`")
                 });
                 let offsets = status.lowest..status.next;
                 Ok(Bounds { offsets, append_offset, stop, damage, first_lost })

@@ -332,7 +332,8 @@ fn unproven_gap(range: &PartitionRange) -> KafkaError {
     );
     KafkaErrorKind::NoRecords { offset: *from }.because(message).hint(
         "run the command again, perhaps with a longer --retry-for. If no consumer gets these records either, produce \
-         a record to the partition, which proves the gap, or add --accept-loss to mark the offsets as lost",
+         a record to the partition, which proves the gap, or add --accept-loss to accept that the copy never gets \
+         them",
     )
 }
 
@@ -361,6 +362,7 @@ fn bad_batch(BadBatch { offset, defect }: BadBatch) -> KafkaError {
     };
     error.hint(
         "leave the topic out with --exclude; or delete all records up to there with kafka-delete-records.sh, \
-         and run again with --accept-loss, which for a compacted topic also removes them from the copy",
+         and add --accept-loss to accept that the copy never gets those that it lacks. For a compacted topic, that \
+         also removes the others from the copy",
     )
 }

@@ -116,7 +116,7 @@ impl StoppedServer {
         let server = StoppedServer::inspect(dir)?;
         let logs = CatalogReader::open(dir)?;
         for entry in logs.load()?.stored_logs() {
-            let findings = logs.verify(entry, progress)?.findings;
+            let findings = logs.verify(entry, progress)?.0.findings;
             if let Some(damage) = findings.iter().find(|finding| finding.kind.is_damage()) {
                 let finding = format!("offset {}: {}", damage.offset, damage.message);
                 return Err(LogError::NodeDamaged { dir: dir.to_owned(), finding });

@@ -133,7 +133,7 @@ impl<'a> Diagnosis<'a> {
             Some(step) => step,
             // A fenced node is cut off, so it can't tell.
             None if self.state.peer_table.is_fenced(self.me.id) => {
-                "`proglog cluster status` at another node says whether to replace it".to_owned()
+                "`proglog cluster status --server OTHER_NODE` says whether to replace it".to_owned()
             }
             None => "keep its directory, since too few other voters are intact to do without it"
                 .to_owned(),

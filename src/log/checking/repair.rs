@@ -18,7 +18,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::catalog::{LogsFolder, OutcomeWatch};
+use crate::log::catalog::{LogsFolder, OutcomeWatch, SharedCatalog};
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 
@@ -48,13 +48,20 @@ pub struct Repaired {
 /// `InUse` if a writer has the log, `ClusterMember`: a cluster node has to be replaced, since its log must not differ
 /// from the others; `NoSuchLog`, `NotADirectory`, or an I/O error.
 pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
-    let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
+    plan_in(LogDir::open(Arc::new(OsFileSystem), dir)?, None)
+}
+
+/// Like [`plan_repair`], for a caller that may have read the log's catalog already.
+pub(in crate::log) fn plan_in(
+    dir: LogDir,
+    catalog: Option<&Arc<SharedCatalog>>,
+) -> Result<Plan, LogError> {
     RaftDir::reject_member(&dir)?;
     if dir.has_writer()? {
         return Err(LogError::InUse { dir: dir.path });
     }
-    let mut steps = check(&dir)?.steps;
-    let lost = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, None))?;
+    let mut steps = check(&dir, catalog)?.steps;
+    let lost = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, catalog))?;
     steps.extend(lost.map(|offsets| RepairStep::AcceptLostStart { offsets }));
     if !incomplete_copies(&dir)?.is_empty() {
         steps.push(RepairStep::AcceptIncompleteCopy);
@@ -87,7 +94,7 @@ pub fn repair_with_quarantine(
     consent: Consent,
     quarantine: &Path,
 ) -> Result<Repaired, LogError> {
-    carry_out(LogDir::open(Arc::new(OsFileSystem), dir)?, consent, Some(quarantine))
+    carry_out(LogDir::open(Arc::new(OsFileSystem), dir)?, None, consent, Some(quarantine))
 }
 
 /// Like [`repair`], on any file system.
@@ -99,11 +106,13 @@ pub fn repair_on(
     dir: &Path,
     consent: Consent,
 ) -> Result<Repaired, LogError> {
-    carry_out(LogDir::open(fs, dir)?, consent, None)
+    carry_out(LogDir::open(fs, dir)?, None, consent, None)
 }
 
-fn carry_out(
+/// Like [`repair`], for a caller that may have read the log's catalog already.
+pub(in crate::log) fn carry_out(
     dir: LogDir,
+    catalog: Option<&Arc<SharedCatalog>>,
     consent: Consent,
     quarantine: Option<&Path>,
 ) -> Result<Repaired, LogError> {
@@ -111,8 +120,8 @@ fn carry_out(
     let mut lock = WriterLock::take(&dir)?;
     // Again, since a node may have been created while this waited for the lock.
     RaftDir::reject_member(&dir)?;
-    let mut repaired = repair_segments(&dir, &mut lock, consent, quarantine)?;
-    if let Some(offsets) = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, None))? {
+    let mut repaired = repair_segments(&dir, catalog, &mut lock, consent, quarantine)?;
+    if let Some(offsets) = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, catalog))? {
         match consent {
             Consent::Lossless => repaired.left.push(RepairStep::AcceptLostStart { offsets }),
             Consent::AcceptLoss => {
@@ -136,11 +145,12 @@ fn carry_out(
 
 fn repair_segments(
     dir: &LogDir,
+    catalog: Option<&Arc<SharedCatalog>>,
     lock: &mut WriterLock,
     consent: Consent,
     quarantine: Option<&Path>,
 ) -> Result<Repaired, LogError> {
-    let Checked { mut planned, highest, steps } = check(dir)?;
+    let Checked { mut planned, highest, steps } = check(dir, catalog)?;
     let mut repaired = Repaired::default();
     let (lossy, lossless): (Vec<_>, Vec<_>) = steps.into_iter().partition(RepairStep::loses_data);
     if consent == Consent::Lossless || lossy.is_empty() {
@@ -171,7 +181,7 @@ fn repair_segments(
     lock.cover(dir)?;
     repaired.quarantine = Some(quarantine.into_path());
     // Rewritten segments have no index yet, and those that weren't closed still need recovery.
-    let mut planned = check(dir)?.planned;
+    let mut planned = check(dir, catalog)?.planned;
     recover::apply(dir, &mut planned)?;
     repaired.done = lossless;
     repaired.left = plan(&planned);
@@ -189,7 +199,7 @@ struct Checked {
 
 /// Checks every record. Opening reads only the end of a clean segment, but a repair has to know all
 /// damage.
-fn check(dir: &LogDir) -> Result<Checked, LogError> {
+fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, LogError> {
     let checks = check_all(dir, false, &|_| {})?;
     let highest = checks.iter().filter_map(|check| check.highest_numbered);
     let highest = highest.max_by_key(|record| record.number);
@@ -198,7 +208,8 @@ fn check(dir: &LogDir) -> Result<Checked, LogError> {
     planned.check_bounds(dir, Bounds::load(dir)?);
     planned.check_end(dir);
     let of_segments = plan(&planned);
-    let mut steps = repair_outcomes::plan(dir, highest, &of_segments)?;
+    let mut steps =
+        repair_outcomes::plan(dir, OutcomeWatch::new(dir, catalog), highest, &of_segments)?;
     steps.extend(of_segments);
     Ok(Checked { planned, highest, steps })
 }

@@ -22,12 +22,16 @@ use crate::log::single::transactions::{
 /// The steps that have to come before those that repair the segments.
 pub(super) fn plan(
     dir: &LogDir,
+    watch: OutcomeWatch,
     highest: Option<NumberedRecord>,
     of_segments: &[RepairStep],
 ) -> Result<Vec<RepairStep>, LogError> {
-    let is_lost =
-        outcomes_check::finding(dir, OutcomeWatch::new(dir, None), highest, Offset(0))?.is_some();
+    let is_lost = outcomes_check::finding(dir, watch, highest, Offset(0))?.is_some();
     let mut steps = Vec::from_iter(is_lost.then_some(RepairStep::AcceptUnknownOutcomes));
+    // Reading the catalog again for each of thousands of intact logs would take long.
+    if !of_segments.iter().any(RepairStep::loses_data) {
+        return Ok(steps);
+    }
     let owners = CatalogEntry::find(dir)?.filter(|log| !log.owners.is_empty());
     if let Some(offset) = owners.and_then(|log| log.entry.numbers.stable_limit())
         && of_segments.iter().any(|step| may_discard_from(step, offset))

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::all_segments::check_all;
 use super::finding::{Finding, FindingKind};
+use super::repair_plan::{self, RepairStep};
 use super::segment_check::{Counts, SegmentCheck};
 use super::{entries, losses, lost_start, outcomes_check, replacement, replica, revived_keys};
 use crate::log::base::raft::RaftDir;
@@ -90,15 +91,16 @@ pub fn verify_on(
     dir: &Path,
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Report, LogError> {
-    verify_in(LogDir::open(fs, dir)?, None, progress)
+    Ok(verify_in(LogDir::open(fs, dir)?, None, progress)?.0)
 }
 
-/// Like [`verify`], for a caller that may have read the log's catalog already.
+/// Like [`verify`], for a caller that may have read the log's catalog already. If segments are damaged, it also
+/// returns the steps that would repair them.
 pub(in crate::log) fn verify_in(
     dir: LogDir,
     catalog: Option<&Arc<SharedCatalog>>,
     progress: &(dyn Fn(u64) + Sync),
-) -> Result<Report, LogError> {
+) -> Result<(Report, Vec<RepairStep>), LogError> {
     let mut live_writer = dir.has_writer()?;
     let Listing { strays, has_bounds, .. } = dir.list()?;
     // The bounds are read first, since a writer that comes and goes meanwhile saves a later end.
@@ -149,7 +151,9 @@ pub(in crate::log) fn verify_in(
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.extend(incomplete_copy(&dir, lowest_offset));
     findings.sort_by_key(|finding| (finding.segment, finding.position, finding.offset));
-    Ok(Report {
+    let is_damaged = !planned.recovery.damage.is_empty();
+    let steps = if is_damaged { repair_plan::plan(&planned) } else { Vec::new() };
+    let report = Report {
         segments: counts.len() as u64,
         records: sum(|counts| counts.n_records),
         store_bytes: sum(|counts| counts.n_bytes),
@@ -160,7 +164,8 @@ pub(in crate::log) fn verify_in(
         live_writer,
         findings,
         untold: untold + planned.recovery.damage_untold,
-    })
+    };
+    Ok((report, steps))
 }
 
 /// The finding for every log of a copy that hasn't finished.

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{FileSystem, OsFileSystem};
+use crate::log::base::system::fs::{DirLock, FileSystem, OsFileSystem};
+use crate::log::base::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::base::types::Offset;
 use crate::log::base::types::{CatalogError, LogError, LogId};
 use crate::log::catalog::{
@@ -14,6 +15,8 @@ use crate::log::catalog::{
     SharedCatalog,
 };
 use crate::log::checking::dump::dump_outcomes;
+use crate::log::checking::repair::{self, Consent, Repaired};
+use crate::log::checking::repair_plan::{Plan, RepairStep};
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::LogReader;
 use crate::log::single::opening::bounds::Bounds;
@@ -117,8 +120,7 @@ impl CatalogReader {
 
     /// Like [`LogReader::open`] for a log of this directory, without reading the catalog again.
     pub(crate) fn read_at(&self, dir: &Path) -> Result<LogReader, LogError> {
-        let fs = Arc::clone(&self.file.folder.root.fs);
-        LogReader::open_in(&LogDir::open(fs, dir)?, self.shared_with(dir))
+        LogReader::open_in(&self.open_dir(dir)?, self.shared_with(dir))
     }
 
     /// See [`dump_outcomes`].
@@ -131,14 +133,36 @@ impl CatalogReader {
         dir.starts_with(&self.file.folder.dir.path).then_some(&self.shared)
     }
 
-    /// Like [`verify`](crate::log::verify), without reading the catalog again.
+    /// Like [`verify`](crate::log::verify), without reading the catalog again. If segments are damaged, it also returns
+    /// the steps that would repair them.
     pub(crate) fn verify(
         &self,
         log: &LogEntry,
         progress: &(dyn Fn(u64) + Sync),
-    ) -> Result<Report, LogError> {
-        let dir = existing_dir(&self.file.folder, log)?;
-        verify_in(LogDir::open(dir.fs, &dir.path)?, Some(&self.shared), progress)
+    ) -> Result<(Report, Vec<RepairStep>), LogError> {
+        let path = self.locate(log)?;
+        verify_in(self.open_dir(&path)?, self.shared_with(&path), progress)
+    }
+
+    /// Like [`plan_repair`](crate::log::plan_repair), without reading the catalog again.
+    pub(crate) fn plan_repair(&self, log: &LogEntry) -> Result<Plan, LogError> {
+        let path = self.locate_for_repair(log)?;
+        repair::plan_in(self.open_dir(&path)?, self.shared_with(&path))
+    }
+
+    /// Like [`repair`](crate::log::repair), without reading the catalog again.
+    pub(crate) fn repair(
+        &self,
+        log: &LogEntry,
+        consent: Consent,
+        quarantine: Option<&Path>,
+    ) -> Result<Repaired, LogError> {
+        let path = self.locate_for_repair(log)?;
+        repair::carry_out(self.open_dir(&path)?, self.shared_with(&path), consent, quarantine)
+    }
+
+    fn open_dir(&self, path: &Path) -> Result<LogDir, LogError> {
+        LogDir::open(Arc::clone(&self.file.folder.root.fs), path)
     }
 
     /// In a node's directory: the offset below which the cluster has truncated a log. The files may still have older
@@ -181,6 +205,17 @@ impl CatalogReader {
     /// Rejects the directory of a cluster's node, where a cursor would be known to one node only.
     pub(crate) fn check_standalone(&self) -> Result<(), LogError> {
         RaftDir::reject_member(&self.file.folder.root)
+    }
+
+    /// Keeps a server or a backup from changing the directory. Rejects that of a node.
+    pub(crate) fn lock(&self) -> Result<DirLock, LogError> {
+        self.check_standalone()?;
+        let root = &self.file.folder.root;
+        match WriterLock::take(root) {
+            // On a network file system, a writer's lock needs the permission to write.
+            Err(LogError::Io { .. }) => exclude_writers(root),
+            lock => lock.map(DirLock::new),
+        }
     }
 
     /// Deletes a cursor, durably.

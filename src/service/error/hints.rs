@@ -109,10 +109,12 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
         }
         CatalogError::BadRestore { .. } => "begin the restore again",
         CatalogError::BeyondRetention { .. } => {
-            "raise the limit with --retain-age or --retain-bytes, which take `unlimited`, or add --accept-loss"
+            "raise the limit with --retain-age or --retain-bytes, which take `unlimited`, or add --accept-loss to \
+             accept that the records beyond the limit aren't restored"
         }
         CatalogError::RestoreTooLarge { .. } => {
-            "free some disk space, or restore only the newest records with --retain-bytes and --accept-loss"
+            "free some disk space, or restore only the newest records with --retain-bytes, and add --accept-loss to \
+             accept that the older ones aren't restored"
         }
         CatalogError::Transaction(error) => transaction_hint(error),
         CatalogError::GroupActive { n_members: 0, .. } => {

@@ -180,6 +180,18 @@ fn after_a_flipped_bit_every_reader_gets_only_intact_records() {
     let n_skipped = 2 * N_RECORDS - saved.lines().filter(|line| line.ends_with("xxx")).count();
     assert!((1..100).contains(&n_skipped), "{n_skipped} records are skipped");
 
+    // A repair discards the whole batch, and says so first.
+    let n_readable = N_RECORDS - n_skipped;
+    for command in ["verify", "repair"] {
+        let said = block_on(proglog(&["-d", &dir, command])).expect_err("damage");
+        let warning = format!("a repair discards {n_readable} records that can still be read");
+        let (_, advice) = said.split_once(&warning).expect(&said);
+        let save = advice.split('`').nth(1).and_then(shlex::split).expect("a command");
+        let save = Vec::from_iter(save[1..].iter().map(String::as_str));
+        let saved = block_on(proglog(&save)).expect_err("damage");
+        assert_eq!(saved.lines().filter(|line| line.starts_with('{')).count(), n_readable);
+    }
+
     // The exit codes of these commands say that records are damaged or lost.
     let scratch = tempfile::tempdir().expect("a directory");
     let copy = scratch.path().join("copy").display().to_string();

@@ -122,7 +122,7 @@ fn a_fenced_server_goes_on_serving_and_its_hint_makes_it_the_writer_again() {
     assert!(preview.contains("at the same offsets"), "{preview}");
     assert_eq!(server.s3.names(), names, "a fenced server writes nothing");
 
-    assert!(said.contains("`proglog bucket take-over` shows"), "{said}");
+    assert!(said.contains("`proglog bucket take-over --server "), "{said}");
     server.on_server("bucket take-over --yes").success();
     server.flush();
     assert_eq!(server.document("/v1/bucket")["fenced"], false);

@@ -88,8 +88,9 @@ fn damage_last_pack(source: &Source) -> (PathBuf, Vec<u8>) {
 
 /// Runs the first command that a message suggests.
 fn follow_advice(source: &Source, output: &RunOutput) {
-    let command = output.stderr.split('`').nth(1).expect(&output.stderr);
-    source.place.run_bare(command.strip_prefix("proglog ").expect("our program")).success();
+    let mut commands = output.stderr.split('`').filter_map(|text| text.strip_prefix("proglog "));
+    let command = commands.find(|command| command.contains("--yes"));
+    source.place.run_bare(command.expect(&output.stderr)).success();
 }
 
 fn n_in_copy(source: &Source) -> usize {

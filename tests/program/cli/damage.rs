@@ -45,7 +45,7 @@ fn read_stops_at_damage_or_skips_it() {
     let said = place.run("read");
     assert_eq!((said.exit, said.stdout.as_str()), (Some(3), "rec0\nrec1\nrec2\nrec3\n"));
     assert!(said.stderr.contains("segment 0, offset 4, position "), "{}", said.stderr);
-    assert!(said.stderr.contains("hint: `proglog verify`"), "{}", said.stderr);
+    assert!(said.stderr.contains("hint: `proglog verify --dir "), "{}", said.stderr);
     let said = place.run("read --offset 3:7 --skip-corrupt");
     assert_eq!((said.exit, said.stdout.as_str()), (Some(3), "rec3\nrec5\nrec6\n"));
     assert!(said.stderr.starts_with("note: offset 4 was skipped: "), "{}", said.stderr);
@@ -120,7 +120,7 @@ fn repair_does_what_loses_nothing_with_yes_alone() {
     let place = killed(b"\0\0\0\0\0\0\0\x20 garbage");
     let said = place.run("repair");
     assert_eq!(said.exit, Some(7), "{}", said.stdout);
-    let advice = format!("`proglog --dir {} repair --yes` does it", place.log().display());
+    let advice = format!("`proglog repair --yes --dir {}` does it", place.log().display());
     assert!(said.stderr.contains(&advice), "{}", said.stderr);
     let said = place.run("repair --yes");
     assert_eq!(said.exit, Some(0), "{}", said.stderr);
@@ -149,7 +149,7 @@ fn verify_says_what_a_server_of_a_cluster_needs() {
     assert!(!said.stderr.contains("proglog repair"), "{}", said.stderr);
 }
 
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     std::fs::create_dir(to).expect("a new directory");
     for entry in std::fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("a name");

@@ -152,8 +152,8 @@ fn verify_finds_damage_in_a_named_log() {
     assert_eq!(all.exit, Some(3));
     let whole = place.run("verify");
     assert_eq!(whole.exit, Some(3));
-    let last_line = whole.stdout.strip_prefix(&all.stdout).expect(&whole.stdout);
-    assert!(last_line.ends_with(" logs: damaged; see log orders\n"), "{last_line}");
+    assert_eq!(whole.stdout, all.stdout);
+    assert!(all.stdout.ends_with(" logs: damaged; see log orders\n"), "{}", all.stdout);
 
     let document = |words: &str| -> serde_json::Value {
         serde_json::from_str(&place.run(words).stdout).expect("one document")

@@ -116,6 +116,7 @@ fn the_hint_for_a_second_copy_leads_to_no_duplicates() {
     assert_eq!(again.exit, Some(5));
     assert!(!again.stderr.contains("--expect-offset"), "{}", again.stderr);
     let read = again.stderr.split('`').find_map(|part| part.strip_prefix("proglog "));
-    append("2", &source.run(read.expect("a command")).success()).success();
+    let read = read.expect("a command").replace("SOURCE", "log");
+    append("2", &source.run_bare(&read).success()).success();
     assert_eq!(copy.run("read").success(), "a\nb\nc\n");
 }

@@ -6,6 +6,7 @@
 //! - `streams` and `nonblocking_streams`: inputs and outputs that are slow, end early, never end, or don't block
 //! - `signals`: an append that is stopped keeps each line that it has read
 //! - `damage`: logs that a crash or a bad disk has left
+//! - `wrong_log`: every command on a directory whose topic is damaged, and its hints
 //! - `directories`: those without a log, links to nowhere, and logs that were replaced
 //! - `own_files`: a log's files as input or output, and the modes of new ones
 //! - `messages`: foreign text, typos, and advice
@@ -88,6 +89,7 @@ mod transaction_upkeep;
 pub(crate) mod transactions;
 mod truncate;
 mod users;
+mod wrong_log;
 
 #[test]
 fn cases() {

@@ -100,7 +100,7 @@ fn a_damaged_log_is_named_and_the_others_are_packed() {
     fs::write(&store, &bytes).expect("a write");
     place.run("logs create prices --compact").success();
     fill(&place, "");
-    assert_fails(place.run("pack"), 3, "`proglog --log=broken ");
+    assert_fails(place.run("pack"), 3, " --log broken ");
     assert_eq!(offsets(&place, "--log prices"), LEFT);
     assert_eq!(fs::read(&store).expect("a store"), bytes);
 }

@@ -52,11 +52,11 @@ fn without_its_file_of_outcomes_a_log_is_damaged_and_shows_only_plain_records() 
 
     let verified = place.run("verify --all");
     assert!(verified.stdout.contains("unknown_outcomes"), "{}", verified.stdout);
-    assert_fails(verified, 3, "repair` shows what else can be done");
+    assert_fails(verified, 3, "log` shows what else can be done");
     assert_fails(
         place.run_with("--log orders append", b"more"),
         3,
-        "repair` shows what can be done",
+        "`proglog repair --log orders --dir ",
     );
     let read = place.run("--log orders read --skip-corrupt");
     assert_eq!((read.exit, &*read.stdout), (Some(3), "plain\n"));

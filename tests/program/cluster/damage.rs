@@ -39,7 +39,7 @@ async fn wait_until_repaired(servers: &Servers, hurt: usize) {
 }
 
 async fn assert_is_damaged(servers: &Servers, hurt: usize, finding: &str) {
-    let replace = format!("`proglog cluster replace {}`", NAMES[hurt]);
+    let replace = format!("`proglog cluster replace {} --server ", NAMES[hurt]);
     for seen_by in [hurt, (hurt + 1) % 3] {
         let said = servers.wait_for_problem(seen_by, &replace).await;
         assert!(said.contains("is damaged") && said.contains(finding), "{said}");

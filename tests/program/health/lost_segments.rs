@@ -111,7 +111,7 @@ fn a_lost_first_segment_stops_no_append_and_is_reported_until_it_is_accepted() {
     }
     place.run(&format!("truncate --before 2 --server {}", server.grpc)).success();
     server.stop(Signal::KILL);
-    place.run("repair --yes").success();
+    place.run("repair --yes --log @default").success();
     place.run("verify --log @default").success();
     assert_missing(&place, "orders", 0);
     place.run("repair --yes --accept-loss --log orders").success();
@@ -127,8 +127,8 @@ fn the_commands_that_verify_suggests_work_as_they_are_printed() {
         let mut commands = said.split('`').filter_map(|text| text.strip_prefix("proglog "));
         place.run_bare(commands.find(|command| command.contains(word)).expect(&said))
     };
-    assert_eq!(suggested(" repair").exit, Some(3));
-    suggested(" truncate ").success();
+    assert_eq!(suggested("repair").exit, Some(3));
+    suggested("truncate ").success();
     place.run("verify").success();
 }
 

@@ -24,7 +24,7 @@ fn the_first_advice_brings_every_record_of_every_log_back() {
     assert_eq!(advice, of_repair);
     let backup =
         advice.split('`').nth(1).and_then(|it| it.strip_prefix("proglog ")).expect("a command");
-    place.run_bare(&backup.replace("DIR", "log").replace("DEST", "nightly")).success();
+    place.run_bare(&backup.replace("DEST", "nightly")).success();
     place.run_bare("-d restored restore nightly").success();
     assert_eq!(
         place.run_bare("-d restored read --log orders").success(),

@@ -139,7 +139,7 @@ fn the_status_shows_an_abandoned_restore_until_it_is_dropped() {
     scene.run("topics list").success();
     for words in ["info", "cluster status"] {
         let status = scene.run(words).success();
-        assert!(status.contains("`proglog topics delete t --yes`"), "{status}");
+        assert!(status.contains("`proglog topics delete t --yes --server "), "{status}");
     }
     scene.run("topics delete t --yes").success();
     assert!(!scene.run("info").success().contains("topics delete"));

@@ -10,8 +10,7 @@ use crate::log::LogError;
 /// The wait without `--retry-for`. Short appends from scripts may come at the same time.
 const MIN_WAIT: Duration = Duration::from_secs(2);
 
-const MANY_WRITERS: &str =
-    "a server takes records from many at once: `proglog serve` and `proglog append --server`";
+const MANY_WRITERS: &str = "a server takes records from many at once: `proglog serve` and `proglog append --server HOST:PORT`";
 
 /// How long one command waits each time that it opens a log, or the set of them.
 pub(super) struct WriterWait<'a> {

@@ -9,7 +9,6 @@ use crate::backup::{Copied, Outcome};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, named, print_json};
-use crate::cli::reporting::streams::stderr;
 use crate::log::LogName;
 
 pub(super) fn print_log(log: &Copied, context: &Context, out: &mut impl Write) -> io::Result<()> {
@@ -109,7 +108,7 @@ pub(super) fn print_failures(failures: &[Failure], previous: &[Failure], context
     for failure in failures {
         let log = failure.fields.get("log");
         if !previous.iter().any(|old| old.code == failure.code && old.fields.get("log") == log) {
-            failure.report(context.output, &mut stderr());
+            context.report(failure.clone());
         }
     }
 }

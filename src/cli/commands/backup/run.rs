@@ -80,7 +80,9 @@ impl<'a> Run<'a> {
             let mut ended = paused
                 .and_then(|()| pass(is_first, &mut outcome).map_err(|error| self.failure(&error)));
             if !follows {
-                ended = ended.and_then(|()| session.backup.close().map_err(Failure::from));
+                ended = ended.and_then(|()| {
+                    session.backup.close().map_err(|error| Failure::from(error).about(session.path))
+                });
             }
             report::warn_of_uncompared(&outcome, &mut warned);
             report::warn_of_lost_deletes(&outcome);
@@ -127,6 +129,10 @@ fn take_worst(failures: &mut Vec<Failure>) -> Option<Failure> {
 impl Observer for Run<'_> {
     fn note(&self, text: &str) {
         self.context.note(text);
+    }
+
+    fn warn(&self, text: &str) {
+        tracing::warn!("{}", self.context.complete(text));
     }
 
     fn note_topics(&self, logs: &[LogEntry]) {

@@ -41,7 +41,7 @@ pub(super) fn status(
     for (name, value) in
         rows.into_iter().chain(status.problems.iter().map(|it| ("problem", it.clone())))
     {
-        writeln!(out, "{:11}{}", format!("{name}:"), printable(&value))?;
+        writeln!(out, "{:11}{}", format!("{name}:"), printable(&context.complete(&value)))?;
     }
     out.flush().map(|()| exit)
 }
@@ -58,7 +58,11 @@ pub(super) fn confirmed(
     };
     // The operator's next step may be to delete the former backup.
     let problems = &status.problems;
-    text.extend(problems.iter().map(|problem| format!("\nproblem: {}", printable(problem))));
+    text.extend(
+        problems
+            .iter()
+            .map(|problem| format!("\nproblem: {}", printable(&context.complete(problem)))),
+    );
     print_result(out, context.output, &text, &json!({"url": url, "problems": problems}))?;
     Ok(if problems.is_empty() { Exit::Done } else { Exit::Failed })
 }

@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use super::hints::{not_done, start_line};
 use super::salvage;
 use crate::cli::commands::verify::with_progress;
-use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -31,6 +30,8 @@ Examples:
   proglog -d /var/lib/proglog cluster recover
   proglog -d /var/lib/proglog cluster recover --accept-loss --yes
   proglog -d /backup/log-c cluster recover --accept-loss --yes --node-name log-x";
+
+const LOSS: &str = "the loss of the records, logs and cursors that only other nodes have";
 
 /// After quorum is permanently lost: force a new cluster from a surviving node's log
 #[derive(Args, Clone, Debug)]
@@ -54,7 +55,10 @@ pub(super) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    flag_requirements::check(&[("--yes", args.yes, "--accept-loss", args.accept_loss)])?;
+    if args.yes && !args.accept_loss {
+        let hint = format!("add --accept-loss to accept {LOSS}");
+        return Err(Failure::usage("--yes needs --accept-loss").hint(hint).into());
+    }
     let dir = &context.dir;
     let found = with_progress(context, |progress| StoppedServer::verified(dir, progress));
     let found = found.map_err(|error| explain(&error, dir))?;
@@ -87,7 +91,8 @@ pub(super) fn run(
         }
         None => context.note(&format!(
             "nothing was changed; compare all surviving nodes, and choose the one with the highest term, then the \
-             highest index: `proglog -d {} cluster recover --accept-loss --yes` makes a new cluster of this one",
+             highest index: `proglog -d {} cluster recover --accept-loss --yes` makes a new cluster of this one, and \
+             accepts {LOSS}",
             quoted(dir.as_os_str())
         )),
     }

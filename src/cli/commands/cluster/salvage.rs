@@ -23,7 +23,8 @@ pub(super) fn advice(dir: &Path) -> String {
     };
     format!(
         "nothing was changed. If another node's directory is intact, recover that one, and keep this one. If this is the \
-         last copy, keep it, and make a new cluster of its intact records, which keep their offsets. {catalog}. After \
+         last copy, keep it, and make a new cluster of its intact records, which keep their offsets. The repairs \
+         accept the loss of all damaged records. {catalog}. After \
          a crash the newest changes may be missing. SAVED and NEW are new directories:\n  {}",
         commands(dir, logs).join("\n  ")
     )
@@ -55,7 +56,7 @@ fn commands(dir: &Path, logs: Option<Vec<PathBuf>>) -> Vec<String> {
             copy.display()
         ));
     }
-    commands.push("proglog -d SAVED repair --yes --accept-loss".to_owned());
+    commands.push("proglog -d SAVED --log @default repair --yes --accept-loss".to_owned());
     commands.extend(has_named_logs.then(|| REPAIR_NAMED.to_owned()));
     commands.push("proglog -d SAVED backup NEW".to_owned());
     commands.push("proglog -d NEW cluster init --node-name NAME".to_owned());

@@ -67,8 +67,7 @@ pub(super) fn read(
     cursor.iter().try_for_each(|cursor| target.check_movable(&log, cursor))?;
     let stored = cursor.map(|cursor| cursor.offset);
     if stored.is_some() {
-        let command =
-            format!("proglog cursors set {} OFFSET{}", quoted(name.as_ref()), context.place_flags);
+        let command = format!("proglog cursors set {} OFFSET", quoted(name.as_ref()));
         note_overridden_start(args, &format!("the cursor {name}"), &command, context);
     }
     // The start of `--offset` may be gone by now.
@@ -181,12 +180,7 @@ impl Consumer<'_> {
     }
 
     fn skip_command(&self, offset: Offset) -> String {
-        let place = match &self.args.server.server {
-            #[cfg(feature = "program")]
-            Some(address) => format!("--server {}", quoted(address.as_ref())),
-            _ => format!("--dir {}", quoted(self.context.root.as_os_str())),
-        };
-        format!("proglog cursors set {} +1 --expect {offset} {place}", quoted(self.name.as_ref()))
+        format!("proglog cursors set {} +1 --expect {offset}", quoted(self.name.as_ref()))
     }
 
     fn commit(&mut self) -> Result<(), Failure> {

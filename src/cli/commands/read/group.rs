@@ -75,7 +75,7 @@ impl<'a> Consumer<'a> {
         merge: &mut Merge<'m>,
     ) -> anyhow::Result<Consumer<'a>> {
         let topic = topic::describe(name, merge)?;
-        let mut offsets = GroupOffsets::load(group, name, merge.target, merge.context)?;
+        let mut offsets = GroupOffsets::load(group, name, merge.target)?;
         // A group gets all records behind its offsets, whatever their time.
         let start_time_us = merge.start_time_us.take();
         if offsets.is_empty() && start_time_us > Some(now_us) {

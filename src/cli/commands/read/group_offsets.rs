@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::merge::Partition;
-use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
@@ -25,7 +24,6 @@ pub(super) struct GroupOffsets<'a> {
     group: &'a str,
     topic: &'a LogName,
     target: &'a Target,
-    context: &'a Context,
     /// The committed offset of each partition that has one.
     committed: BTreeMap<u32, Offset>,
     last_commit: Option<Instant>,
@@ -37,16 +35,9 @@ impl<'a> GroupOffsets<'a> {
         group: &'a str,
         topic: &'a LogName,
         target: &'a Target,
-        context: &'a Context,
     ) -> Result<GroupOffsets<'a>, Failure> {
-        let mut offsets = GroupOffsets {
-            group,
-            topic,
-            target,
-            context,
-            committed: BTreeMap::new(),
-            last_commit: None,
-        };
+        let mut offsets =
+            GroupOffsets { group, topic, target, committed: BTreeMap::new(), last_commit: None };
         let partitions = offsets.look_up(None)?.partitions.into_iter();
         offsets.committed.extend(partitions.filter_map(|it| Some((it.partition, it.previous?))));
         Ok(offsets)
@@ -137,10 +128,7 @@ impl<'a> GroupOffsets<'a> {
     /// The command that moves the group in this topic, for a hint.
     pub(super) fn reset_command(&self, flags: &str) -> String {
         let group = quoted(self.group.as_ref());
-        format!(
-            "proglog groups reset {group} --topic {} {flags} --yes{}",
-            self.topic, self.context.place_flags
-        )
+        format!("proglog groups reset {group} --topic {} {flags} --yes", self.topic)
     }
 }
 

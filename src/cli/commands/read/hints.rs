@@ -22,6 +22,7 @@ pub(super) struct Hints {
     topic: Option<LogName>,
     /// The filter, if it sees the stored bytes.
     undecoded_filter: Option<RecordFilter>,
+    is_search: bool,
     has_written: Arc<AtomicBool>,
     /// A command gets its records through a pipe of its own, which `has_written` doesn't see.
     has_command: bool,
@@ -42,6 +43,7 @@ impl Hints {
             server: args.server.clone(),
             topic: args.topic.clone(),
             undecoded_filter: if args.decoder.is_none() { args.filter.to_filter() } else { None },
+            is_search: args.filter.to_filter().is_some() || args.filters_decoded(),
             has_written,
             has_command: !args.command.is_empty(),
         };
@@ -63,7 +65,10 @@ impl Hints {
         }
         let Ok(target) = self.server.target(&self.context.root) else { return };
         if is_empty && self.topic.is_none() {
-            target.note_other_topics("read", &self.context);
+            let has_noted = target.note_other_topics("read", &self.context);
+            if self.is_search && !has_noted {
+                target.note_left_out("--topic searches one of them", &self.context);
+            }
         }
         // Matches prove nothing: the stored bytes may have the text in only some of the records that have it as JSON.
         if let Some(filter) = &self.undecoded_filter {

@@ -13,6 +13,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::counted;
 use crate::cli::reporting::progress;
+use crate::cli::system::rescue;
 use crate::cli::target::{Bounds, Gap, ScanRequest, Target};
 use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef};
 use crate::records::filter::RecordFilter;
@@ -79,7 +80,17 @@ impl<'a> Latest<'a> {
     /// Compaction may remove a record during the scan, for a successor beyond the scan's end. So after a scan with a
     /// gap, another one reads what was appended meanwhile.
     fn scan_to_end(&mut self, target: &Target, log: &LogEntry) -> Result<Offset, Failure> {
-        let Bounds { mut offsets, stop, .. } = target.bounds(log, Offset(0))?;
+        let Bounds { mut offsets, stop, first_lost, .. } = target.bounds(log, Offset(0))?;
+        if let Some(first) = first_lost
+            && log.settings.compact
+        {
+            let failure = rescue::lost_keys(&log.name, &(first..offsets.start));
+            if !self.args.skip_corrupt {
+                return Err(failure);
+            }
+            self.has_skipped = true;
+            self.context.note(&failure.message);
+        }
         note_stop(self.context, &log.name, stop);
         // Only the key may be searched for: a record that fails the other conditions still hides the older ones.
         let mut search = self.filter.key.clone().map(|key| RecordFilter::default().key(key));

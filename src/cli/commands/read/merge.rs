@@ -224,17 +224,14 @@ impl Merge<'_> {
 
     /// Names the log in a failure, and in the commands of its hint.
     fn in_log(&self, log: &LogEntry, mut failure: Failure) -> Failure {
-        let context = Context { log: log.name.clone(), ..self.context.clone() };
         failure.message = format!("{}: {}", log.name, failure.message);
-        failure.hint = failure.hint.map(|hint| context.for_log(&hint));
-        failure.field("log", log.name.as_str())
+        self.context.of_log(&log.name).complete_hint(failure).field("log", log.name.as_str())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::reporting::output::OutputFormat;
     use crate::log::{Append, LogConfig, LogName, LogSet, LogSettings, NewRecord};
 
     /// Each record is printed this large, so that only two fit into memory.
@@ -260,11 +257,8 @@ mod tests {
         let context = Context {
             dir: dir.path().to_owned(),
             root: dir.path().to_owned(),
-            log: LogName::default(),
-            place_flags: String::new(),
-            output: OutputFormat::Text,
-            progress: false,
             quiet: true,
+            ..Context::default()
         };
         let mut merge = Merge {
             target: &Target::directory(dir.path()),

@@ -97,7 +97,9 @@ fn print_merged(
     if args.latest {
         let mut latest = Latest::new(args, merge.context, merge.render);
         for partition in &mut partitions {
-            let end = latest.scan(merge.target, &partition.log)?;
+            let end = latest.scan(merge.target, &partition.log);
+            let end =
+                end.map_err(|it| merge.context.of_log(&partition.log.name).complete_hint(it))?;
             partition.unread = end..end;
         }
         merge.has_skipped = latest.has_skipped;

@@ -141,7 +141,7 @@ fn check_objects(restore: &Restore, url: &str) -> Result<(), Failure> {
         lost.problem
     );
     let otherwise = if restore.lost.iter().all(|lost| lost.is_evicted) {
-        "add --accept-loss to go on without their records"
+        "add --accept-loss to accept that the evicted records in them are lost for good"
     } else {
         "restore an earlier state with --at"
     };

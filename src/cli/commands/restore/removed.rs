@@ -86,7 +86,7 @@ pub(crate) fn check(removed: &[Removed], accepts_loss: bool) -> Result<(), Failu
         );
         if !accepts_loss {
             let failure = Failure::new(Exit::Precondition, "deleted_keys", risk);
-            return Err(failure.hint("add --accept-loss to restore the older records even so"));
+            return Err(failure.hint("add --accept-loss to restore the older records, and to accept that deleted keys may return with them"));
         }
         tracing::warn!("{risk}");
     }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::system::rescue;
 use crate::cli::target::Target;
 use crate::log::copies::backup::set_aside::TopicCopy;
 use crate::log::{CatalogReader, DeletedRecords, LogEntry, LogError, LogId, LogName, Offset};
@@ -66,6 +67,17 @@ pub(crate) fn open(
         ));
     }
     Ok((Target::to_restore(from, reader, Default::default()), deleted))
+}
+
+/// Fails if a log is compacted, and has lost its oldest segments. The restore itself reports any other damage.
+pub(crate) fn check_keys(source: &Target, log: &LogEntry) -> Result<(), Failure> {
+    if log.settings.compact
+        && let Ok(bounds) = source.bounds(log, Offset(0))
+        && let Some(first) = bounds.first_lost
+    {
+        return Err(rescue::lost_keys(&log.name, &(first..bounds.offsets.start)));
+    }
+    Ok(())
 }
 
 fn choose_copies(mut reader: CatalogReader, choice: &Choice<'_>) -> Result<CatalogReader, Failure> {
@@ -185,7 +197,7 @@ fn check_deleted(deleted: &[Deleted], accepts_loss: bool) -> Result<(), Failure>
     let risks = Vec::from_iter(of_keys.into_iter().chain(of_aborts));
     if !risks.is_empty() && !accepts_loss {
         let failure = Failure::new(Exit::Precondition, code, risks.join("; "));
-        return Err(failure.hint("add --accept-loss to restore the deleted records even so"));
+        return Err(failure.hint("add --accept-loss to restore the deleted records, and to accept that those keys or records may return with them"));
     }
     for risk in risks {
         tracing::warn!("{risk}");

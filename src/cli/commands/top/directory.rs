@@ -8,7 +8,7 @@ use std::time::Instant;
 use super::sample::{Counters, Health, Sample};
 use crate::cli::commands::info::report::state;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::counted;
+use crate::cli::reporting::output::{counted, quoted};
 use crate::cli::system::log_dir;
 use crate::log::{LogReader, Offset, SegmentInfo};
 use crate::service::DiskUse;
@@ -36,7 +36,7 @@ impl DirectorySource {
         Ok(Sample {
             at: Instant::now(),
             address: None,
-            health: health(log),
+            health: health(log, &self.dir),
             lowest: log.log_start().map_err(|error| Failure::from(&error))?.0,
             next: log.stable_offset().0,
             committed: None,
@@ -49,14 +49,14 @@ impl DirectorySource {
     }
 }
 
-fn health(log: &LogReader) -> Health {
+fn health(log: &LogReader, dir: &Path) -> Health {
     let recovery = log.recovery();
     let word = state(&recovery, log.has_writer());
     let n_damaged = recovery.damage.len() as u64 + recovery.damage_untold;
     let detail = match word {
         "damaged" => {
             let places = counted(n_damaged, "place");
-            Some(format!("in {places}; `proglog verify` lists them"))
+            Some(format!("in {places}; `proglog -d {} verify` lists them", quoted(dir.as_os_str())))
         }
         "needs_recovery" => Some("the next writer does it".to_owned()),
         "open" => Some("a writer is at work".to_owned()),

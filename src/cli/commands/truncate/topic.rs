@@ -61,8 +61,9 @@ pub(super) fn truncate(
     for log in &target.topic(name)?.logs {
         let partition = log.name.partition_number();
         let n_done = if request.is_dry_run { 0 } else { partitions.len() };
-        let (removal, keeps_older) =
-            truncate(log).map_err(|it| in_partition(it, partition, n_done))?;
+        let (removal, keeps_older) = truncate(log).map_err(|failure| {
+            context.of_log(&log.name).complete_hint(in_partition(failure, partition, n_done))
+        })?;
         keeping.extend(keeps_older.then_some(partition));
         unit = removal.unit();
         partitions.push(TruncatedPartition {

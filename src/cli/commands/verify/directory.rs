@@ -1,43 +1,68 @@
-//! `verify` without `--log` or `--topic`, in a directory with named logs: checks all, and gives one verdict.
+//! `verify` for a topic, or for a directory with named logs: checks each log, and gives one verdict.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io::Write;
 
 use serde::Serialize;
 
 use super::all::{self, LogExit};
-use super::{FindingDocument, VerifyDocument, exit_of, json_word, show, word};
+use super::{
+    Checked, FindingDocument, VerifyArgs, VerifyDocument, advice, json_word, print_findings, word,
+};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::{counted, named, print_json};
-use crate::log::{LogName, Report};
+use crate::log::LogName;
 
-/// Prints each log's report and a last line about all, or one document.
-pub(super) fn verify(context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+/// Prints each log's report, the advice, and a last line about all. JSON is one document, or with `--all` or `--topic`
+/// one for each log.
+pub(super) fn verify(
+    args: &VerifyArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let is_one_document = !args.all && args.topic.is_none();
+    let of_all = context.of_all_logs();
+    let of_checked = if args.all { &of_all } else { context };
     let mut reports = BTreeMap::new();
-    let exits = all::verify(None, context, |report, context| {
+    let mut notes = Vec::new();
+    let exits = all::verify(args.topic.as_ref(), context, |checked, context| {
+        let log = &context.log;
         if !context.is_json() {
-            return show(&report, context, true, out);
+            for note in advice::of(&checked, context, of_checked) {
+                if !notes.contains(&note) {
+                    notes.push(note);
+                }
+            }
+            print_findings(&checked, &format!("{log}: "), context, out)?;
+            writeln!(out, "{log}: {}", super::sentence(&checked.report))?;
+            out.flush()
+        } else if is_one_document {
+            reports.insert(log.clone(), checked);
+            Ok(())
+        } else {
+            let document = VerifyDocument::new(&checked);
+            print_json(out, &VerifyDocument { log: Some(log.as_str()), ..document })
         }
-        let exit = exit_of(&report);
-        reports.insert(context.log.clone(), report);
-        Ok(exit)
     })?;
-    let printed = if context.is_json() {
-        print_json(out, &DirectoryDocument::new(&exits, &reports))
-    } else {
-        writeln!(out, "{}", sentence(&exits)).and_then(|()| out.flush())
-    };
-    match printed {
-        // A closed pipe would turn the exit code into 0.
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
-        _ => Ok(all::worst(&exits)),
+
+    notes.iter().for_each(|note| of_all.note(note));
+    if !context.is_json() {
+        writeln!(out, "{}", sentence(&exits))?;
+        out.flush()?;
+    } else if is_one_document {
+        print_json(out, &DirectoryDocument::new(&exits, &reports))?;
     }
+    Ok(worst(&exits))
+}
+
+fn worst(exits: &[LogExit]) -> Exit {
+    Exit::worst(exits.iter().map(|checked| checked.exit))
 }
 
 /// The worst verdict, and the logs that have it, since their lines may be among thousands.
 fn sentence(exits: &[LogExit]) -> String {
-    let worst = all::worst(exits);
+    let worst = worst(exits);
     let sentence = format!("{}: {}", counted(exits.len() as u64, "log"), word(worst));
     let culprits = exits.iter().filter(|checked| checked.exit == worst && worst != Exit::Done);
     match named("log", &Vec::from_iter(culprits.map(|checked| checked.log.as_str()))) {
@@ -67,20 +92,22 @@ enum Entry<'a> {
 }
 
 impl<'a> DirectoryDocument<'a> {
-    fn new(exits: &'a [LogExit], reports: &'a BTreeMap<LogName, Report>) -> DirectoryDocument<'a> {
-        let findings = reports.iter().flat_map(|(log, report)| {
-            let findings = report.findings.iter().map(FindingDocument::new);
+    fn new(exits: &'a [LogExit], reports: &'a BTreeMap<LogName, Checked>) -> DirectoryDocument<'a> {
+        let findings = reports.iter().flat_map(|(log, checked)| {
+            let findings = checked.report.findings.iter().map(FindingDocument::new);
             findings.map(|finding| FindingDocument { log: Some(log.as_str()), ..finding })
         });
-        let of_default = reports.get(&LogName::default()).map(|report| VerifyDocument {
+        let readable = reports.values().filter_map(|checked| checked.readable.as_ref());
+        let of_default = reports.get(&LogName::default()).map(|checked| VerifyDocument {
             findings: findings.collect(),
-            findings_not_shown: reports.values().map(|report| report.untold).sum(),
-            ..VerifyDocument::new(report)
+            findings_not_shown: reports.values().map(|checked| checked.report.untold).sum(),
+            readable_records: readable.map(|readable| readable.count).sum(),
+            ..VerifyDocument::new(checked)
         });
         let logs = exits.iter().map(|LogExit { log, exit }| {
             Entry::new(Some(log.as_str()), *exit, reports.get(log).map(VerifyDocument::new))
         });
-        let directory = Entry::new(None, all::worst(exits), of_default);
+        let directory = Entry::new(None, worst(exits), of_default);
         DirectoryDocument { directory, logs: logs.collect() }
     }
 }

@@ -9,8 +9,6 @@ use super::step::RestoredLog;
 use crate::log::base::format::frame::{self, MAX_OVERHEAD_BYTES, Stamp};
 use crate::log::base::format::pack::split_frame;
 use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::system::fs::DirLock;
-use crate::log::base::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::base::types::{CatalogError, LogError, LogName, Offset};
 use crate::log::catalog::{Baseline, Catalog, Change, Cursor, LogEntry, SettingsChange};
 use crate::log::copies::backup::outcomes::SourceOutcomes;
@@ -70,19 +68,6 @@ pub(crate) struct Tally {
     /// The timestamp of the last record, or 0.
     pub(crate) newest_us: u64,
     end: Offset,
-}
-
-impl CatalogReader {
-    /// Keeps a server or a backup from changing the directory. Rejects that of a node.
-    pub(crate) fn lock_as_source(&self) -> Result<DirLock, LogError> {
-        self.check_standalone()?;
-        let root = &self.file.folder.root;
-        match WriterLock::take(root) {
-            // On a network file system, a writer's lock needs the permission to write.
-            Err(LogError::Io { .. }) => exclude_writers(root),
-            lock => lock.map(DirLock::new),
-        }
-    }
 }
 
 impl SourceLog {

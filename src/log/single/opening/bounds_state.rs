@@ -64,7 +64,7 @@ impl KeptBounds {
         match &self.lost_start {
             Some(Range { start, end }) => tracing::warn!(
                 "the oldest segments in {} are missing, from offset {start} on; if that is intended, \
-                 `proglog truncate --before {end}` for this log accepts it. Until then, backups keep those \
+                 `truncate --before {end}` for this log accepts it. Until then, backups keep those \
                  records, so a restore brings them back",
                 dir.path.display()
             ),

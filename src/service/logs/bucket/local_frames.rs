@@ -101,7 +101,7 @@ pub(super) fn survey(
             || copied > first_local && is_other(records.frames(copied..copied)?)
         {
             let reason = format!(
-                "the bucket has other records before offset {copied} than the log: `proglog truncate` the log up to \
+                "the bucket has other records before offset {copied} than the log: `truncate` the log up to \
                  there, or restore it"
             );
             return Err(LogError::BucketRejected { reason });
@@ -199,7 +199,8 @@ pub(super) fn check_local(copy: &BucketCopy, survey: &Survey) -> Result<(), LogE
         return Ok(());
     }
     let reason = format!(
-        "the offsets from {} up to {} are neither on the disk nor in a pack: `proglog truncate --before {1}` gives them up",
+        "the offsets from {} up to {} are neither on the disk nor in a pack: `proglog truncate --before {1} --log \
+         NAME` gives them up",
         copy.packed_to(),
         survey.first_local
     );

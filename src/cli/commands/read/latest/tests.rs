@@ -7,7 +7,6 @@ use std::time::Duration;
 use clap::Parser;
 
 use super::*;
-use crate::cli::reporting::output::OutputFormat;
 use crate::log::{
     Append, Header, Log, LogConfig, LogSet, LogSettings, NewRecord, PackOptions, PackStatus,
 };
@@ -42,10 +41,8 @@ fn live_keys(root: &Path, log: &LogName, meanwhile: &dyn Fn()) -> Result<String,
         dir: root.to_owned(),
         root: root.to_owned(),
         log: log.clone(),
-        place_flags: String::new(),
-        output: OutputFormat::default(),
-        progress: false,
         quiet: true,
+        ..Context::default()
     };
     let first = Once::new();
     let render = |record: &RecordRef<'_>, _: u32, text: &mut Vec<u8>| {

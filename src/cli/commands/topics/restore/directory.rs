@@ -13,12 +13,13 @@ use crate::cli::target::Target;
 use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::fs::DirLock;
-use crate::log::{CatalogReader, LogError, LogName, Offset};
+use crate::log::{CatalogReader, LogEntry, LogError, LogName, Offset};
 
 pub(super) struct SourceDir {
     path: PathBuf,
     target: Target,
     pub(super) deleted: Vec<Deleted>,
+    accepts_loss: bool,
     _lock: DirLock,
 }
 
@@ -30,8 +31,9 @@ impl SourceDir {
     ) -> Result<SourceDir, Failure> {
         let path = home::directory(path);
         let lock = lock(&path).map_err(|failure| explain_source(failure, &path))?;
-        let (target, deleted) = source::open(&path, choice, context)?;
-        Ok(SourceDir { path, target, deleted, _lock: lock })
+        let (target, deleted) =
+            source::open(&path, choice, context).map_err(|failure| failure.about(&path))?;
+        Ok(SourceDir { path, target, deleted, accepts_loss: choice.accepts_loss, _lock: lock })
     }
 
     /// Reads from the directory, and gives a failure the hints that suit a backup.
@@ -64,16 +66,26 @@ impl SourceDir {
                 let bounds = source.bounds_to_copy(entry, Offset(0)).map_err(failed)?;
                 let start = bounds.offsets.start;
                 bounds.damage.map_or_else(|| source.check_outcomes(entry), Err).map_err(failed)?;
+                self.check_keys(entry)?;
                 logs.push(self.read(|dir| SourceLog::new(dir, entry, start, alterations))?);
             }
         }
         self.read(|_| Ok(RestoredLog::validate_all(&restored(&logs))?))?;
         Ok(logs)
     }
+
+    fn check_keys(&self, log: &LogEntry) -> Result<(), Failure> {
+        let Err(failure) = source::check_keys(&self.target, log) else { return Ok(()) };
+        if !self.accepts_loss {
+            return Err(failure.about(&self.path));
+        }
+        tracing::warn!("{}", failure.message);
+        Ok(())
+    }
 }
 
 fn lock(path: &Path) -> Result<DirLock, Failure> {
-    let lock = CatalogReader::open(path)?.lock_as_source()?;
+    let lock = CatalogReader::open(path)?.lock()?;
     log_dir::check_complete(path)?;
     Ok(lock)
 }

@@ -6,8 +6,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 
-const STAYS_HIDDEN: &str =
-    "unfinished topics stay hidden until you repeat this command, or run `proglog topics delete`";
+const STAYS_HIDDEN: &str = "unfinished topics stay hidden until you repeat this command, or run `proglog topics delete NAME --yes`";
 
 /// Adds what becomes of the topics if a run ends after it has begun.
 pub(super) fn stays_hidden(failure: Failure) -> Failure {
@@ -22,7 +21,7 @@ pub(super) fn stays_hidden(failure: Failure) -> Failure {
 pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
     let dir = quoted(from.as_os_str());
     let hint = match &*failure.code {
-        "no_such_log" => "--from names the DEST of a `proglog backup`".to_owned(),
+        "no_such_log" => "--from names the DEST of a `backup`".to_owned(),
         "no_such_topic" => format!("`proglog -d {dir} topics list` shows the topics of the backup"),
         "topic_has_hole" => {
             format!("`proglog -d {dir} logs create NAME~N` adds the missing partition, empty")
@@ -34,11 +33,11 @@ pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
         "cluster_member" => format!(
             "`proglog -d {dir} backup DEST --log NAME` copies a topic out of a node's directory"
         ),
-        "incomplete_copy" => return failure,
+        "incomplete_copy" => return failure.about(from),
         _ if failure.exit == Exit::Damaged => {
             format!("`proglog -d {dir} verify --all` lists the damage")
         }
-        _ => return failure,
+        _ => return failure.about(from),
     };
     failure.hint(hint)
 }

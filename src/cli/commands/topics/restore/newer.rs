@@ -2,6 +2,7 @@
 
 use super::RestoreArgs;
 use super::directory::SourceDir;
+use super::hints::explain_source;
 use crate::cli::commands::restore::source::Choice;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
@@ -32,7 +33,9 @@ impl Newer {
         context: &Context,
     ) -> Result<Option<Newer>, Failure> {
         let Some(path) = &args.append_from else { return Ok(None) };
-        let catalog = CatalogReader::open(&home::directory(path))?.load()?;
+        let root = home::directory(path);
+        let catalog = CatalogReader::open(&root).and_then(|reader| reader.load());
+        let catalog = catalog.map_err(|error| explain_source(error.into(), &root))?;
         let mut names = args.topics.clone();
         names.retain(|name| catalog.topic(name).is_ok());
         if names.is_empty() {
