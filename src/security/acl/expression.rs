@@ -31,7 +31,6 @@ impl Expressions {
     /// Finds the fields in a matcher, in the form that Casbin has given it. Expressions in the matcher itself are
     /// compiled at once.
     pub(super) fn of(matcher: &str) -> Result<Expressions, String> {
-        nesting::check(matcher).map_err(|reason| format!("its matcher {reason}"))?;
         let mut of_rules = Vec::new();
         for function in FUNCTIONS {
             let (name, _) = function;

@@ -9,6 +9,7 @@ use futures_util::FutureExt;
 use super::action::Action;
 use super::effect::Effect;
 use super::expression::{Expressions, second_arguments};
+use super::nesting;
 use super::wildcard::{KEY_MATCH, with_whole_matches};
 
 /// The default model, the same as the Go original's.
@@ -41,6 +42,10 @@ impl Model {
         let rule = section("p").ok_or_else(|| missing("[policy_definition] p"))?;
         let has_deny_rules = rule.tokens.iter().any(|field| field == "p_eft");
         let matcher = section("m").ok_or_else(|| missing("[matchers] m"))?.value.clone();
+        // Casbin also compiles `m2` and further matchers, although no request uses them.
+        for any in casbin.get_model().get("m").into_iter().flat_map(|section| section.values()) {
+            nesting::check(&any.value).map_err(|reason| format!("its matcher {reason}"))?;
+        }
         let expressions = Expressions::of(&matcher)?;
         let effect = section("e").ok_or_else(|| missing("[policy_effect] e"))?;
         let effect = Effect::parse(&effect.value).ok_or(UNKNOWN_EFFECT)?;

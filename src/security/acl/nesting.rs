@@ -9,16 +9,26 @@ const MAX_OPERATORS: usize = 200;
 /// The operators of two characters that matchers usually have.
 const PAIRS: [&str; 6] = ["&&", "||", "==", "!=", "<=", ">="];
 
+/// The words that nest an expression without a bracket.
+const KEYWORDS: [&str; 5] = ["if", "switch", "while", "for", "do"];
+
+/// What begins a comment or a rare kind of string. Quotes and closing brackets in those mean nothing.
+const UNPARSED: [&str; 4] = ["/*", "//", "`", "#"];
+
 /// Rejects an expression that is nested too deeply, or is too long a chain. The error lacks its subject.
 pub(super) fn check(expression: &str) -> Result<(), String> {
     let mut depth = 0_usize;
     let mut n_operators = 0;
     let mut rest = expression;
-    while let Some(token) = first_token(rest) {
+    // Where such a comment or string ends isn't worked out, so all that follows it counts.
+    let mut is_plain = true;
+    while let Some(token) = first_token(rest, is_plain) {
+        is_plain &= !UNPARSED.iter().any(|start| rest.starts_with(start));
         rest = &rest[token.len()..];
         match token {
             "(" | "[" | "{" => depth += 1,
-            ")" | "]" | "}" => depth = depth.saturating_sub(1),
+            ")" | "]" | "}" if is_plain => depth = depth.saturating_sub(1),
+            _ if KEYWORDS.contains(&token) => depth += 1,
             _ => {}
         }
         // A step in a chain of fields takes about twice the stack of another operator.
@@ -38,12 +48,12 @@ pub(super) fn check(expression: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// A string with its quotes, a word, an operator, or any other character.
-fn first_token(text: &str) -> Option<&str> {
+/// A string with its quotes if `skips_strings`, a word, an operator, or any other character.
+fn first_token(text: &str, skips_strings: bool) -> Option<&str> {
     let first = text.chars().next()?;
     let is_of_word = |character: char| character.is_alphanumeric() || character == '_';
     let length = match first {
-        '"' | '\'' => string_length(text, first),
+        '"' | '\'' if skips_strings => string_length(text, first),
         _ if is_of_word(first) => text.find(|it: char| !is_of_word(it)).unwrap_or(text.len()),
         _ if PAIRS.iter().any(|pair| text.starts_with(pair)) => 2,
         _ => first.len_utf8(),
