@@ -56,6 +56,8 @@ pub(crate) fn run(
             note_holes(others.iter().map(|log| &log.name).chain([name]), context);
         }
         LogsCommand::Set { name, settings, dry_run: true, .. } => {
+            // A missing log gets the same error as without --dry-run.
+            target.logs_covered_by(name)?;
             Forecast::of(&target, name, settings.change())?.print(name, context, out)?
         }
         LogsCommand::Set { name, settings, .. } => {

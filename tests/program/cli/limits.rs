@@ -42,6 +42,7 @@ fn a_dry_run_says_what_a_limit_would_remove_and_changes_nothing() {
             ),
             ("logs set t --retain-bytes 1GiB", "beyond 1GiB in each partition: at present nothing"),
             ("topics set t --retain-bytes 1", " B are beyond that"),
+            ("topics set t --retain-bytes 1000", "beyond 1000 bytes in each partition"),
             ("topics set t --compact", "compaction would remove each record of topic t whose key"),
             (
                 "topics set t --compact --retain-deletes 1d",
@@ -60,6 +61,7 @@ fn a_dry_run_says_what_a_limit_would_remove_and_changes_nothing() {
             5,
             "no log `t~2`",
         );
+        assert_fails(place.run(&format!("logs set u --compact --dry-run{to}")), 5, "no log `u`");
         let of_default = place.run(&format!("logs set @default --compact --dry-run{to}"));
         assert_fails(of_default, 2, "the default log has the settings of its writer's flags");
         let shrunk = place.run(&format!("topics set t --partitions 1 --dry-run{to}"));
@@ -90,6 +92,33 @@ fn a_change_of_a_limit_says_what_it_will_remove_without_asking() {
         assert_eq!(notes("topics set t --segment-bytes 1MiB"), "");
         assert_eq!(notes("topics set t --retain-age unlimited"), "");
     });
+}
+
+#[test]
+fn a_forecast_mentions_a_hold() {
+    in_both_modes(|place, to| {
+        fill(place, to);
+        let forecast =
+            || place.run(&format!("topics set t --retain-age 6m --dry-run{to}")).success();
+        place.run(&format!("cursors set c start --log t~1{to}")).success();
+        assert!(!forecast().contains("hold"));
+        place.run(&format!("cursors set c --hold --log t~1{to}")).success();
+        assert_says(&forecast(), "2 of 4 offsets; a hold keeps unread ones");
+    });
+}
+
+#[test]
+fn a_forecast_gives_no_figures_for_a_log_that_cannot_be_read() {
+    let place = Place::new();
+    fill(&place, "");
+    let folders = place.log().join("logs").read_dir().expect("a folder").flatten();
+    let mut paths = folders.map(|entry| entry.path());
+    let second = paths.find(|path| path.to_string_lossy().contains("t~1@")).expect("a partition");
+    std::fs::remove_dir_all(second).expect("it is removed");
+    for limit in ["--retain-age 6m", "--retain-bytes 1MiB"] {
+        let said = place.run(&format!("topics set t {limit} --dry-run")).success();
+        assert!(said.contains("retention would remove") && !said.contains("at present"), "{said}");
+    }
 }
 
 #[test]

@@ -169,6 +169,12 @@ impl Group<'_> {
         if is_new(SettingKey::RetainBytes) {
             removals.extend(self.by_size(after.retain_bytes));
         }
+        if !removals.is_empty() && self.has_hold() {
+            for removal in &mut removals {
+                removal.description +=
+                    "; a hold keeps unread ones, up to the server's --hold-bytes";
+            }
+        }
         if after.compact && is_new(SettingKey::CompactMinLag) {
             removals.extend(self.by_compaction(after.compact_min_lag.unwrap_or_default()));
         }
@@ -176,6 +182,13 @@ impl Group<'_> {
             removals.extend(self.of_delete_markers(after.retain_deletes));
         }
         removals
+    }
+
+    /// Whether a cursor holds records of these logs, as far as the caller may find that out.
+    fn has_hold(&self) -> bool {
+        let cursors =
+            self.logs.iter().map_while(|log| self.target.cursors(&entry_of(log), None).ok());
+        cursors.flatten().any(|status| status.cursor.hold)
     }
 
     /// The words after a limit that say if it is the server's.
@@ -213,7 +226,10 @@ impl Group<'_> {
 
     /// The number of a log's offsets that are older than `age`. `None` if the log can't be read.
     fn n_older(&self, log: &LogSummary, age: Duration) -> Option<u64> {
-        if log.n_segments > 0 && log.lowest == log.next {
+        if log.n_segments == 0 {
+            return None;
+        }
+        if log.lowest == log.next {
             return Some(0);
         }
         let spec = OffsetSpec::Times { from: Some(TimePoint::Ago(age)), to: None };
@@ -226,20 +242,28 @@ impl Group<'_> {
         if bytes == u64::MAX {
             return None;
         }
-        let excess = self.logs.iter().map(|log| log.size_bytes.saturating_sub(bytes)).sum();
-        let has_evicted = self.logs.iter().any(|log| log.first_local > log.lowest);
-        let description = format!(
-            "the oldest records of {} beyond {}{} in each partition: at present {} beyond that on the disk{}",
-            self.subject,
-            exact_bytes(bytes),
-            self.source(SettingKey::RetainBytes),
-            if excess == 0 {
-                "nothing is".to_owned()
-            } else {
-                format!("{} are", binary_bytes(excess))
-            },
-            if has_evicted { ", and the records in the bucket count, too" } else { "" }
+        // A bare number could be taken for records or megabytes.
+        let size =
+            if bytes.is_multiple_of(1024) { exact_bytes(bytes) } else { counted(bytes, "byte") };
+        let source = self.source(SettingKey::RetainBytes);
+        let mut description = format!(
+            "the oldest records of {} beyond {size}{source} in each partition",
+            self.subject
         );
+
+        // The size of a log that can't be read is unknown.
+        if self.logs.iter().all(|log| log.n_segments > 0) {
+            let excess: u64 =
+                self.logs.iter().map(|log| log.size_bytes.saturating_sub(bytes)).sum();
+            let amount = match excess {
+                0 => "nothing is".to_owned(),
+                _ => format!("{} are", binary_bytes(excess)),
+            };
+            description += &format!(": at present {amount} beyond that on the disk");
+        }
+        if self.logs.iter().any(|log| log.first_local > log.lowest) {
+            description += ", and the records in the bucket count, too";
+        }
         Some(Removal::new("retain_bytes", description))
     }
 
