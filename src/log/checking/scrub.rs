@@ -14,7 +14,7 @@ use crate::log::catalog::{LogEntry, LogsFolder};
 use crate::log::single::opening::examine::{CheckDepth, examine_known};
 use crate::log::single::opening::segment_state::{SegmentReport, State};
 use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::segments::own_store::OwnStore;
+use crate::log::single::segments::own_store::{FirstFrame, OwnStore};
 use crate::log::single::segments::segment::SegmentExtent;
 use crate::log::single::transactions::Outcomes;
 
@@ -84,6 +84,16 @@ impl ScrubbedDir {
         let found = Corruption { segment: base, offset: base, position: Position(0), reason, path };
         let (_, _, damage) = self.locate(&LogError::Corrupt(found))?;
         Some(FileDamage { offsets: Some(base..segment.next_offset), ..damage })
+    }
+
+    /// If a store still is the foreign one that [`FileDamage::foreign`] describes: the first frame that belongs there.
+    pub(crate) fn displaced_frame(
+        &self,
+        log: &LogEntry,
+        base: Offset,
+        (expected, found): (u32, u32),
+    ) -> Option<FirstFrame> {
+        FirstFrame::in_dir(&self.folder.log_dir(&log.name, log.id), base)?.disowned(expected, found)
     }
 
     /// Checks the file with the outcomes of a log's transactions, if there is one.

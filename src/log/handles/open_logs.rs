@@ -93,15 +93,16 @@ impl LogFiles {
         }
     }
 
-    /// Applies what an earlier run has found: the store at `base` is foreign if it begins with the checksum `found`.
-    pub(crate) fn disown_store(&self, base: Offset, expected: u32, found: u32) {
-        let disown = |frame: FirstFrame| frame.disowned(expected, found);
-        if let Some(log) = self.lock.read().log()
-            && let Some(segment) = log.view().segments().holding(base)
-        {
-            segment.first_frame.set(segment.first_frame.get().map(disown));
+    /// Applies what an earlier run has found: the store at `base` is foreign, and should begin with `own`.
+    pub(crate) fn disown_store(&self, base: Offset, own: FirstFrame) {
+        let files = self.lock.read();
+        if let Some(log) = files.log() {
+            let segments = log.view().segments();
+            let segment = segments.iter().filter(|segment| segment.base == base);
+            segment.for_each(|segment| segment.first_frame.set(Some(own)));
+        } else {
+            self.first_frames.lock().insert(base, own);
         }
-        self.first_frames.lock().entry(base).and_modify(|frame| *frame = disown(*frame));
     }
 }
 

@@ -98,8 +98,11 @@ impl LogReader {
         LogReader::open_on(Arc::new(OsFileSystem), dir)
     }
 
-    /// What the stores begin with now.
+    /// What the stores begin with now. Nothing for a damaged log, because one of its stores may be foreign already.
     pub(crate) fn first_frames(&self) -> FirstFrames {
+        if !self.recovery().damage.is_empty() {
+            return FirstFrames::new();
+        }
         FirstFrame::of_all(&self.dir, self.segments().iter().map(|segment| segment.base_offset))
     }
 

@@ -115,6 +115,33 @@ async fn another_logs_segment_is_not_served_whatever_its_length() {
 }
 
 #[tokio::test]
+async fn a_foreign_store_that_damages_its_log_is_never_taken_for_the_right_one() {
+    let mut servers = Servers::standalone(&[NEVER]).await;
+    for (log, n_bytes) in [("source", 700), ("noticed", 400), ("unnoticed", 400)] {
+        fill(&servers, log, 3, n_bytes).await;
+    }
+    let [source, noticed, unnoticed] =
+        ["source", "noticed", "unnoticed"].map(|log| store(&servers, 0, log, 0));
+    let own = fs::read(&unnoticed).expect("a store");
+    fs::copy(&source, &noticed).expect("copied");
+    assert_unreadable(&servers, "noticed").await;
+    wait_for_damaged_files(&servers, 0, 1).await;
+    assert!(servers.end(0, Signal::TERM));
+    fs::copy(&source, &unnoticed).expect("copied");
+
+    start(&mut servers, 0).await;
+    assert_unreadable(&servers, "noticed").await;
+    assert_ne!(append(&servers, "unnoticed", "rejected").await.0, 201);
+    fs::write(&unnoticed, own).expect("put back");
+    let (_, body) = read(&servers, 0, "unnoticed", 0).await;
+    assert!(!body.contains("replaced by another segment"), "{body}");
+    servers.end(0, Signal::TERM);
+    start(&mut servers, 0).await;
+    let (_, body) = read(&servers, 0, "unnoticed", 0).await;
+    assert!(body.contains("unnoticed 0"), "{body}");
+}
+
+#[tokio::test]
 async fn the_scrub_finds_a_foreign_store_of_a_closed_log() {
     let servers = Servers::standalone(&[OFTEN, "--max-open-logs=1"]).await;
     for log in ["closed", "source"] {

@@ -55,8 +55,8 @@ impl FirstFrame {
 
     /// If this is the frame that was `found` in a foreign store: the frame that belongs there. Its length is unknown,
     /// which only makes checks slower.
-    pub(in crate::log) fn disowned(self, expected: u32, found: u32) -> FirstFrame {
-        if self.checksum == found { FirstFrame { n_bytes: 0, checksum: expected } } else { self }
+    pub(in crate::log) fn disowned(self, expected: u32, found: u32) -> Option<FirstFrame> {
+        (self.checksum == found).then_some(FirstFrame { n_bytes: 0, checksum: expected })
     }
 }
 

@@ -31,10 +31,12 @@ pub(crate) fn disown_foreign_stores(table: &dyn LogTable, state: &ScrubState) {
     // Without the catalog, no named log is served.
     let logs = logs_of(table, &findings).unwrap_or_default();
     for finding in &findings {
-        if let Some((base, (expected, found))) = finding.segment.zip(finding.foreign)
-            && let Some(Ok(log)) = logs.get(&finding.log_id).map(|entry| table.log(entry))
+        if let Some((base, checksums)) = finding.segment.map(Offset).zip(finding.foreign)
+            && let Some(entry) = logs.get(&finding.log_id)
+            && let Some(own) = state.dir.displaced_frame(entry, base, checksums)
+            && let Ok(log) = table.log(entry)
         {
-            log.files().disown_store(Offset(base), expected, found);
+            log.files().disown_store(base, own);
         }
     }
 }
