@@ -81,6 +81,13 @@ impl LogFiles {
         *self.first_frames.lock() = first_frames;
     }
 
+    /// Like [`LogFiles::set_first_frames`], but only for the segments whose first frame isn't known yet.
+    pub(in crate::log) fn add_first_frames(&self, mut found: FirstFrames) {
+        let mut known = self.first_frames.lock();
+        found.append(&mut known);
+        *known = found;
+    }
+
     /// What the store of the segment at `base` has to begin with.
     pub(crate) fn own_store(&self, base: Offset) -> OwnStore {
         match self.lock.read().log() {

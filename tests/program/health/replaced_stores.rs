@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use super::scrub::{NEVER, OFTEN, flip, position_of, wait_for_damaged_files};
 use super::support::{dir_of, metric, start};
-use crate::nodes::until;
+use crate::nodes::{noise, until};
 use crate::servers::{Servers, proglog};
 
 async fn append(servers: &Servers, log: &str, value: &str) -> (u16, String) {
@@ -195,6 +195,44 @@ async fn a_node_repairs_a_misplaced_pack_and_another_logs_segment() {
     wait_for_repairs(&servers, 2.0).await;
     assert!(position_of(&store(&servers, hurt, "orders", 0), b"orders 1").is_some());
     assert!(position_of(&packs[0], b"packed 1").is_some());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
+async fn a_snapshot_does_not_make_a_foreign_store_the_own_one_of_a_node() {
+    let flags = [NEVER, "--no-repair", "--wal-bytes=32KiB", "--election-timeout=4s"];
+    let mut servers = Servers::start_with(&flags).await;
+    let leader = servers.leader().await;
+    let hurt = (leader + 1) % 3;
+    fill(&servers, "source", 3, 400).await;
+    fill(&servers, "orders", 3, 400).await;
+    servers.wait_for_status(hurt, "/v1/logs/orders/records/2", 200).await;
+    fs::copy(store(&servers, hurt, "source", 0), store(&servers, hurt, "orders", 0))
+        .expect("copied");
+    assert!(read(&servers, hurt, "orders", 0).await.1.contains("orders 0"));
+    wait_for_damaged_files(&servers, hurt, 1).await;
+    assert!(servers.end(hurt, Signal::TERM));
+
+    let value = noise(4 << 10);
+    let append = async || servers.call(leader, "POST /v1/records", "", &value).await;
+    until("an append", async || append().await.filter(|(status, _)| *status == 201)).await;
+    let stores = [leader, (leader + 2) % 3].into_iter().flat_map(|number| {
+        let files = servers.log_dir(number).join("wal").read_dir().expect("a WAL").flatten();
+        files.map(|file| file.path()).filter(|path| path.extension() == Some("store".as_ref()))
+    });
+    let stores = Vec::from_iter(stores);
+    until("the WALs have lost that append", async || {
+        append().await;
+        stores.iter().all(|store| !store.exists()).then_some(())
+    })
+    .await;
+
+    start(&mut servers, hurt).await;
+    let is_installed =
+        async || servers.said(hurt).contains("a snapshot was installed").then_some(());
+    until("a snapshot", is_installed).await;
+    let body = servers.wait_for_status(hurt, "/v1/logs/orders/records/0", 200).await;
+    assert!(body.contains("orders 0"), "SERVED: {body}");
 }
 
 #[tokio::test]

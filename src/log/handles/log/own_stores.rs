@@ -26,7 +26,8 @@ impl Log {
 
     pub(in crate::log) fn first_frames(&self) -> FirstFrames {
         let segments = self.view.segments();
-        let frames = segments.iter().map(|it| Some((it.base, it.first_frame.get()?)));
-        frames.flatten().collect()
+        // An empty segment may remember the frame of a write that has failed.
+        let filled = segments.iter().filter(|it| it.base < it.next());
+        filled.filter_map(|it| Some((it.base, it.first_frame.get()?))).collect()
     }
 }

@@ -60,6 +60,7 @@ impl Log {
             return false;
         }
 
+        confirmed.first_frame.set(withheld.first_frame.get());
         let mut replaced =
             Vec::from_iter(segments.iter().filter(|it| it.base != confirmed.base).cloned());
         replaced.push(Arc::clone(confirmed));

@@ -82,10 +82,11 @@ impl AppliedLog {
         self.producers.forget();
     }
 
-    /// Takes the stores of the closed log for its own, after a start or a snapshot has put them in place.
+    /// Takes the new stores of the closed log for its own, after a start or a snapshot has put them in place. A store
+    /// that is known to be foreign stays so.
     pub(super) fn adopt_stores(&self, segments: &[SegmentInfo]) {
         let bases = segments.iter().map(|segment| segment.base_offset);
-        self.files.set_first_frames(FirstFrame::of_all(&self.dir, bases));
+        self.files.add_first_frames(FirstFrame::of_all(&self.dir, bases));
     }
 
     pub(super) fn files(&self) -> RwLockReadGuard<'_, Files> {

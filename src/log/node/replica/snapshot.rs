@@ -310,7 +310,9 @@ impl Replica {
         }
         match old.filter(|(log, _)| log.extent().append_offset > copy.receiver.log.first_readable())
         {
-            Some(_) if copy.lacks_markers() && !entry.name.is_default() => {
+            Some((log, _)) if copy.lacks_markers() && !entry.name.is_default() => {
+                // The copy replaces all stores of the log.
+                log.as_ref().set_first_frames(Default::default());
                 copy.close()?;
                 dir = replacing::stage(&self.copy_dir(entry.id), &dir, snapshot)?;
             }
