@@ -56,10 +56,10 @@ fn is_stopping(frontend: &Frontend) -> bool {
     *frontend.state.is_stopping.borrow()
 }
 
-/// A confirmed segment may need no repair, and otherwise has records that the peers needn't have. The repair reports
-/// any failure of these steps.
+/// Asks for the log's confirmations first. A confirmed segment may need no repair at all, or may have the only copy of
+/// some records. Errors are ignored here, because the repair meets and reports them, too.
 async fn confirm_before_repair(frontend: &Arc<Frontend>, id: LogId) {
-    // Just after a start, no peer is known yet. And only opening a closed log shows which segments end too early.
+    // Just after a start, no peer is reachable yet. And only opening a closed log shows which segments end too early.
     let _ = frontend.wait_for_read_index().await;
     let replica = Arc::clone(frontend.member.consensus.replica());
     let _ =

@@ -157,7 +157,8 @@ impl Rewriter {
             let of_peer = match fetched {
                 Ok(of_peer) => of_peer,
                 Err(status) => {
-                    is_lost &= matches!(source, Source::Peer(peer) if lacks_record(&self.frontend.member, peer, &status));
+                    let lacks_it = |peer| lacks_record(&self.frontend.member, peer, &status);
+                    is_lost &= matches!(source, Source::Peer(peer) if lacks_it(peer));
                     causes += &format!(" ({}: {})", self.name_of(source), status.message());
                     continue;
                 }

@@ -9,8 +9,8 @@
 //!    that far, or begins after it. Otherwise the pack could have a value whose successor is gone.
 //! 4. The earlier segments are compacted up to the pack's `purged_to`, and the pack up to that of the later ones.
 //!    Otherwise one of them could have a value whose delete marker another lacks.
-//! 5. The pack counts no more towards a size limit than the old segment did. What a withheld one counted is unknown, so
-//!    its pack counts what the peers say.
+//! 5. The pack counts no more towards a size limit than the old segment did. The count of a withheld segment is
+//!    unknown, so its pack takes the count that the peers send.
 //!
 //! `log/node/replica/repair.rs` adds the rules that concern a node's checkpoint.
 
