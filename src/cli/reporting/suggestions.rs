@@ -3,6 +3,7 @@
 //! In a hint, a command stands between backticks and begins with `proglog`. Its flags state its target:
 //! - With `-d DIR`, it is about that directory, such as a backup, and gets nothing from the caller.
 //! - With `--server`, it keeps that server. With `--log`, `--topic` or `--all`, it keeps those logs.
+//! - A `backup` is about all logs, since the restore that follows it replaces all.
 //! - The rest of its target is the caller's, and [`complete`] adds the flags for it that the command accepts.
 
 use std::ffi::OsStr;
@@ -110,7 +111,10 @@ pub(crate) fn complete(text: &str, place: &PlaceFlags, scope: &Scope) -> String 
 }
 
 fn complete_command(command: &str, place: &PlaceFlags, scope: &Scope) -> String {
-    let (head, operands) = command.split_at(command.find(" -- ").unwrap_or(command.len()));
+    // A quoted name may contain the separator of the operands.
+    let mut separators = command.match_indices(" -- ").map(|(start, _)| start);
+    let separator = separators.find(|start| shlex::split(&command[..*start]).is_some());
+    let (head, operands) = command.split_at(separator.unwrap_or(command.len()));
     let words = shlex::split(head).unwrap_or_default();
     let has = |flag: &str| words.iter().any(|word| word.split('=').next() == Some(flag));
     if has("-d") || has(DIR) || has("--help") {
@@ -119,7 +123,9 @@ fn complete_command(command: &str, place: &PlaceFlags, scope: &Scope) -> String 
     let accepts = |flag: &str| target_flags(command).contains(&flag);
 
     let logs = match scope {
-        _ if has(LOG) || has(TOPIC) || has("--all") => String::new(),
+        _ if has(LOG) || has(TOPIC) || has("--all") || command.starts_with("backup ") => {
+            String::new()
+        }
         Scope::Log(log) if accepts(LOG) => name_flag(LOG, log),
         Scope::Topic(topic) if accepts(TOPIC) => name_flag(TOPIC, topic),
         _ => String::new(),
@@ -178,6 +184,8 @@ mod tests {
             ("-d backup logs delete t --yes", &server, "-d backup logs delete t --yes"),
             ("truncate --server HOST:PORT", &dir, "truncate --server HOST:PORT --log t~1"),
             ("cursors set 'a`b' 1", &server, "cursors set 'a`b' 1 --log t~1 --server h:1"),
+            ("backup --server ADDR DEST", &server, "backup --server ADDR DEST"),
+            ("groups describe 'a -- b'", &server, "groups describe 'a -- b' --server h:1"),
             ("transactions abort -- -x", &server, "transactions abort --server h:1 -- -x"),
         ] {
             assert_eq!(completed(command, place), expected);
