@@ -37,7 +37,8 @@ The quarantine folder is DIR.quarantine, next to the log. It is DIR/quarantine i
 a mount point or nothing may be created next to it. New files belong to the log's owner, also if root runs
 the repair.
 
-Exit codes: 0 nothing is left to do, 7 steps are left that lose nothing, 3 steps are left that lose data.
+Exit codes: 0 nothing is left to do, 7 steps are left that lose nothing, 3 steps are left that lose data,
+or damage that no step repairs.
 
 Examples:
   proglog repair
@@ -158,14 +159,24 @@ impl Repairer<'_> {
     fn repair(&self, entry: &LogEntry) -> Result<LogRepair, Failure> {
         let &Repairer { args, reader, context } = self;
         let is_named_by_flags = entry.name.is_default() || context.scope != Scope::Unnamed;
-        let Repaired { done, mut left, quarantine } = if args.yes {
-            let accepts_loss = args.accept_loss && is_named_by_flags;
+        let accepts_loss = args.yes && args.accept_loss && is_named_by_flags;
+        // The intact records can only be counted before they are discarded. The repair itself reports any failure.
+        let plan = accepts_loss.then(|| reader.plan_repair(entry).ok()).flatten();
+        let discarded =
+            plan.and_then(|(plan, _)| ReadableRecords::find(&plan.steps, reader, entry));
+
+        let (Repaired { done, mut left, quarantine }, mut unrepairable) = if args.yes {
             let consent = if accepts_loss { Consent::AcceptLoss } else { Consent::Lossless };
             let quarantine = args.quarantine.as_deref();
             reader.repair(entry, consent, quarantine).map_err(|error| advise(&error, quarantine))?
         } else {
-            Repaired { left: reader.plan_repair(entry)?.steps, ..Repaired::default() }
+            let (plan, unrepairable) = reader.plan_repair(entry)?;
+            (Repaired { left: plan.steps, ..Repaired::default() }, unrepairable)
         };
+        if left.iter().any(RepairStep::loses_data) {
+            // Those steps may end some of these findings, such as the older times of an overlapping segment.
+            unrepairable.clear();
+        }
         if !is_named_by_flags {
             // The default log has this step for the whole directory.
             left.retain(|step| *step != RepairStep::AcceptIncompleteCopy);
@@ -180,6 +191,8 @@ impl Repairer<'_> {
         Ok(LogRepair {
             log: entry.name.clone(),
             readable: ReadableRecords::find(&left, reader, entry),
+            discarded,
+            unrepairable,
             may_lose_keys: loses_data && (entry.settings.compact || was_compacted()),
             done,
             left,

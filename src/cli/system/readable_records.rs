@@ -42,13 +42,25 @@ impl ReadableRecords {
         (count > 0).then_some(ReadableRecords { count, offsets, is_lower_bound })
     }
 
+    /// Says how many they were, after a repair has discarded them.
+    pub(crate) fn loss(&self) -> String {
+        format!(
+            "with the damaged records, the repair has discarded {} that could still be read",
+            self.amount()
+        )
+    }
+
+    fn amount(&self) -> String {
+        let records = counted(self.count, "record");
+        if self.is_lower_bound { format!("at least {records}") } else { records }
+    }
+
     /// Says how many they are, and how to save them.
     pub(crate) fn warning(&self) -> String {
         format!(
-            "with the damaged records, a repair discards {}{} that can still be read. To save them first, redirect the \
+            "with the damaged records, a repair discards {} that can still be read. To save them first, redirect the \
              output of `proglog read --offset {}:{} --skip-corrupt --format json` to a file",
-            if self.is_lower_bound { "at least " } else { "" },
-            counted(self.count, "record"),
+            self.amount(),
             self.offsets.start,
             self.offsets.end
         )

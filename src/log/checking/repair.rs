@@ -9,10 +9,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::all_segments::check_all;
+use super::finding::{Finding, FindingKind};
 use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
 use super::repair_plan::{Plan, RepairStep, plan};
-use super::{lost_start, repair_outcomes, rewrite};
+use super::verify::findings_between_segments;
+use super::{lost_start, repair_outcomes, revived_keys, rewrite};
 use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{FileSystem, OsFileSystem};
@@ -48,25 +50,26 @@ pub struct Repaired {
 /// `InUse` if a writer has the log, `ClusterMember`: a cluster node has to be replaced, since its log must not differ
 /// from the others; `NoSuchLog`, `NotADirectory`, or an I/O error.
 pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
-    plan_in(LogDir::open(Arc::new(OsFileSystem), dir)?, None)
+    Ok(plan_in(LogDir::open(Arc::new(OsFileSystem), dir)?, None)?.0)
 }
 
-/// Like [`plan_repair`], for a caller that may have read the log's catalog already.
+/// Like [`plan_repair`], for a caller that may have read the log's catalog already. It also returns the damage that no
+/// step repairs.
 pub(in crate::log) fn plan_in(
     dir: LogDir,
     catalog: Option<&Arc<SharedCatalog>>,
-) -> Result<Plan, LogError> {
+) -> Result<(Plan, Vec<Finding>), LogError> {
     RaftDir::reject_member(&dir)?;
     if dir.has_writer()? {
         return Err(LogError::InUse { dir: dir.path });
     }
-    let mut steps = check(&dir, catalog)?.steps;
+    let Checked { mut steps, unrepairable, .. } = check(&dir, catalog)?;
     let lost = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, catalog))?;
     steps.extend(lost.map(|offsets| RepairStep::AcceptLostStart { offsets }));
     if !incomplete_copies(&dir)?.is_empty() {
         steps.push(RepairStep::AcceptIncompleteCopy);
     }
-    Ok(Plan { steps })
+    Ok((Plan { steps }, unrepairable))
 }
 
 /// The directories that are marked as unfinished copies: those of the named logs, and then `dir` itself.
@@ -94,7 +97,7 @@ pub fn repair_with_quarantine(
     consent: Consent,
     quarantine: &Path,
 ) -> Result<Repaired, LogError> {
-    carry_out(LogDir::open(Arc::new(OsFileSystem), dir)?, None, consent, Some(quarantine))
+    Ok(carry_out(LogDir::open(Arc::new(OsFileSystem), dir)?, None, consent, Some(quarantine))?.0)
 }
 
 /// Like [`repair`], on any file system.
@@ -106,21 +109,23 @@ pub fn repair_on(
     dir: &Path,
     consent: Consent,
 ) -> Result<Repaired, LogError> {
-    carry_out(LogDir::open(fs, dir)?, None, consent, None)
+    Ok(carry_out(LogDir::open(fs, dir)?, None, consent, None)?.0)
 }
 
-/// Like [`repair`], for a caller that may have read the log's catalog already.
+/// Like [`repair`], for a caller that may have read the log's catalog already. It also returns the damage that no step
+/// repairs.
 pub(in crate::log) fn carry_out(
     dir: LogDir,
     catalog: Option<&Arc<SharedCatalog>>,
     consent: Consent,
     quarantine: Option<&Path>,
-) -> Result<Repaired, LogError> {
+) -> Result<(Repaired, Vec<Finding>), LogError> {
     RaftDir::reject_member(&dir)?;
     let mut lock = WriterLock::take(&dir)?;
     // Again, since a node may have been created while this waited for the lock.
     RaftDir::reject_member(&dir)?;
-    let mut repaired = repair_segments(&dir, catalog, &mut lock, consent, quarantine)?;
+    let (mut repaired, unrepairable) =
+        repair_segments(&dir, catalog, &mut lock, consent, quarantine)?;
     if let Some(offsets) = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, catalog))? {
         match consent {
             Consent::Lossless => repaired.left.push(RepairStep::AcceptLostStart { offsets }),
@@ -140,7 +145,7 @@ pub(in crate::log) fn carry_out(
             }
         }
     }
-    Ok(repaired)
+    Ok((repaired, unrepairable))
 }
 
 fn repair_segments(
@@ -149,8 +154,8 @@ fn repair_segments(
     lock: &mut WriterLock,
     consent: Consent,
     quarantine: Option<&Path>,
-) -> Result<Repaired, LogError> {
-    let Checked { mut planned, highest, steps } = check(dir, catalog)?;
+) -> Result<(Repaired, Vec<Finding>), LogError> {
+    let Checked { mut planned, highest, steps, unrepairable } = check(dir, catalog)?;
     let mut repaired = Repaired::default();
     let (lossy, lossless): (Vec<_>, Vec<_>) = steps.into_iter().partition(RepairStep::loses_data);
     if consent == Consent::Lossless || lossy.is_empty() {
@@ -158,7 +163,7 @@ fn repair_segments(
         recover::apply(dir, &mut planned)?;
         repaired.done = lossless;
         repaired.left = lossy;
-        return Ok(repaired);
+        return Ok((repaired, unrepairable));
     }
     let mut quarantine = Quarantine::create(dir, quarantine)?;
     if lossy.contains(&RepairStep::AcceptUnknownOutcomes) {
@@ -181,12 +186,12 @@ fn repair_segments(
     lock.cover(dir)?;
     repaired.quarantine = Some(quarantine.into_path());
     // Rewritten segments have no index yet, and those that weren't closed still need recovery.
-    let mut planned = check(dir, catalog)?.planned;
+    let Checked { mut planned, unrepairable, .. } = check(dir, catalog)?;
     recover::apply(dir, &mut planned)?;
     repaired.done = lossless;
     repaired.left = plan(&planned);
     repaired.done.extend(lossy);
-    Ok(repaired)
+    Ok((repaired, unrepairable))
 }
 
 /// What a check has found, and the steps that would repair it.
@@ -195,6 +200,8 @@ struct Checked {
     /// The record with the highest number of a transaction.
     highest: Option<NumberedRecord>,
     steps: Vec<RepairStep>,
+    /// The damage that no step repairs, since each record is intact by itself.
+    unrepairable: Vec<Finding>,
 }
 
 /// Checks every record. Opening reads only the end of a clean segment, but a repair has to know all
@@ -203,13 +210,22 @@ fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, 
     let checks = check_all(dir, false, &|_| {})?;
     let highest = checks.iter().filter_map(|check| check.highest_numbered);
     let highest = highest.max_by_key(|record| record.number);
+    let mut unrepairable = findings_between_segments(dir, &checks);
+    let findings = checks.iter().flat_map(|check| &check.findings);
+    let has_no_step = |finding: &&Finding| {
+        matches!(finding.kind, FindingKind::TimeWentBack | FindingKind::ImpossibleBatch)
+    };
+    unrepairable.extend(findings.filter(has_no_step).cloned());
+
     let examined = checks.into_iter().map(|check| check.examined).collect();
     let mut planned = recover::make_plan(dir, examined);
     planned.check_bounds(dir, Bounds::load(dir)?);
     planned.check_end(dir);
+    let mut watch = OutcomeWatch::new(dir, catalog);
+    unrepairable.extend(revived_keys::findings(dir, &planned.kept, &mut watch, None)?);
+
     let of_segments = plan(&planned);
-    let mut steps =
-        repair_outcomes::plan(dir, OutcomeWatch::new(dir, catalog), highest, &of_segments)?;
+    let mut steps = repair_outcomes::plan(dir, watch, highest, &of_segments)?;
     steps.extend(of_segments);
-    Ok(Checked { planned, highest, steps })
+    Ok(Checked { planned, highest, steps, unrepairable })
 }

@@ -232,7 +232,7 @@ fn compare_with_checkpoint(
 }
 
 /// Findings for segments whose first timestamp is below the last one of an earlier segment.
-fn findings_between_segments(dir: &LogDir, checks: &[SegmentCheck]) -> Vec<Finding> {
+pub(super) fn findings_between_segments(dir: &LogDir, checks: &[SegmentCheck]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut last = None;
     for check in checks {

@@ -15,6 +15,7 @@ use crate::log::catalog::{
     SharedCatalog,
 };
 use crate::log::checking::dump::dump_outcomes;
+use crate::log::checking::finding::Finding;
 use crate::log::checking::repair::{self, Consent, Repaired};
 use crate::log::checking::repair_plan::{Plan, RepairStep};
 use crate::log::checking::verify::{Report, verify_in};
@@ -144,19 +145,21 @@ impl CatalogReader {
         verify_in(self.open_dir(&path)?, self.shared_with(&path), progress)
     }
 
-    /// Like [`plan_repair`](crate::log::plan_repair), without reading the catalog again.
-    pub(crate) fn plan_repair(&self, log: &LogEntry) -> Result<Plan, LogError> {
+    /// Like [`plan_repair`](crate::log::plan_repair), without reading the catalog again. It also returns the damage
+    /// that no step repairs.
+    pub(crate) fn plan_repair(&self, log: &LogEntry) -> Result<(Plan, Vec<Finding>), LogError> {
         let path = self.locate_for_repair(log)?;
         repair::plan_in(self.open_dir(&path)?, self.shared_with(&path))
     }
 
-    /// Like [`repair`](crate::log::repair), without reading the catalog again.
+    /// Like [`repair`](crate::log::repair), without reading the catalog again. It also returns the damage that no step
+    /// repairs.
     pub(crate) fn repair(
         &self,
         log: &LogEntry,
         consent: Consent,
         quarantine: Option<&Path>,
-    ) -> Result<Repaired, LogError> {
+    ) -> Result<(Repaired, Vec<Finding>), LogError> {
         let path = self.locate_for_repair(log)?;
         repair::carry_out(self.open_dir(&path)?, self.shared_with(&path), consent, quarantine)
     }

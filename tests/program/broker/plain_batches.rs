@@ -196,7 +196,8 @@ fn after_a_flipped_bit_every_reader_gets_only_intact_records() {
     let scratch = tempfile::tempdir().expect("a directory");
     let copy = scratch.path().join("copy").display().to_string();
     assert!(block_on(proglog(&["-d", &dir, "backup", &copy])).is_err());
-    let _ = block_on(proglog(&["-d", &dir, "repair", "--log", TOPIC, "--yes", "--accept-loss"]));
+    let said = run_in(Path::new(&dir), &format!("repair --log {TOPIC} --yes --accept-loss"));
+    assert!(said.contains(&format!("has discarded {n_readable} records that could")), "{said}");
     let _ = block_on(proglog(&["-d", &dir, "backup", &copy]));
     for dir in [&dir, &copy] {
         let rest = run_in(Path::new(dir), &format!("read --log {TOPIC} --offset {after}:"));

@@ -64,4 +64,14 @@ fn verify_reports_an_older_segment_that_brings_a_deleted_key_back() {
     let said = place.run("verify");
     assert_eq!(said.exit, Some(3), "{}", said.stdout);
     assert!(said.stdout.contains("offset 0: revived_keys"), "{}", said.stdout);
+
+    for (command, verdict) in [
+        ("repair", "; damaged: log users\n"),
+        ("repair --log users --yes --accept-loss", "; the log is damaged\n"),
+    ] {
+        let said = place.run(command);
+        assert_eq!(said.exit, Some(3), "{command}: {}", said.stdout);
+        assert!(said.stdout.contains("can't be repaired: revived_keys"), "{}", said.stdout);
+        assert!(said.stdout.ends_with(verdict), "{}", said.stdout);
+    }
 }

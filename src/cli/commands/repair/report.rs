@@ -12,7 +12,8 @@ use crate::cli::reporting::place::{Place, Placed};
 use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::log_dir;
 use crate::cli::system::readable_records::ReadableRecords;
-use crate::log::{LogName, Offset, RepairStep};
+use crate::log::{Finding, LogName, Offset, RepairStep};
+use crate::text::printable::printable;
 
 /// The result for one log.
 #[derive(Default)]
@@ -23,6 +24,10 @@ pub(super) struct LogRepair {
     pub(super) quarantine: Option<String>,
     /// The intact records that the steps which are left would discard.
     pub(super) readable: Option<ReadableRecords>,
+    /// The intact records that the steps which are done have discarded.
+    pub(super) discarded: Option<ReadableRecords>,
+    /// The damage that no step repairs.
+    pub(super) unrepairable: Vec<Finding>,
     /// Whether the log is compacted, and has a step that loses data.
     pub(super) may_lose_keys: bool,
     /// The exit code of a failure, which standard error has.
@@ -43,11 +48,15 @@ impl LogRepair {
         self.left.iter().any(RepairStep::loses_data)
     }
 
+    fn is_damaged(&self) -> bool {
+        self.loses_data() || !self.unrepairable.is_empty()
+    }
+
     fn exit(&self) -> Exit {
         match self.failure {
             Some(exit) => exit,
+            None if self.is_damaged() => Exit::Damaged,
             None if self.left.is_empty() => Exit::Done,
-            None if self.loses_data() => Exit::Damaged,
             None => Exit::NeedsRecovery,
         }
     }
@@ -82,6 +91,17 @@ impl Summary {
             if let Some(readable) = &repair.readable {
                 writeln!(out, "{prefix}{}", context.complete(&readable.warning()))?;
             }
+            for Finding { kind, message, .. } in &repair.unrepairable {
+                writeln!(
+                    out,
+                    "{prefix}can't be repaired: {}: {}",
+                    kind.as_str(),
+                    printable(message)
+                )?;
+            }
+            if let Some(discarded) = &repair.discarded {
+                writeln!(out, "{prefix}{}", discarded.loss())?;
+            }
             if let Some(quarantine) = &repair.quarantine {
                 writeln!(out, "{prefix}the discarded bytes are in {quarantine}")?;
             }
@@ -101,6 +121,10 @@ impl Summary {
         }
         if context.is_json() && !self.covers_several {
             return;
+        }
+        if self.has_unrepairable() {
+            context
+                .note("`proglog verify` says what to do about the damage that can't be repaired");
         }
         let left = || self.logs.iter().flat_map(|repair| &repair.left);
         // An unfinished copy has to be finished instead.
@@ -152,23 +176,28 @@ impl Summary {
         let failed = failed.or(self.catalog_exit.map(|_| "the named logs".to_owned()));
         let done = counted(n_done, "step");
         let left = counted(n_left, "step");
+        let has_only_steps = failed.is_none() && !self.has_unrepairable();
         let steps = match (n_done, n_left) {
-            (0, 0) if failed.is_none() => "nothing to repair".to_owned(),
-            (_, 0) if failed.is_none() => format!("{done} done, nothing is left to repair"),
+            (0, 0) if has_only_steps => "nothing to repair".to_owned(),
+            (_, 0) if has_only_steps => format!("{done} done, nothing is left to repair"),
             _ if self.is_plan => format!("{left} planned, nothing was changed"),
             _ => format!("{done} done, {left} left"),
         };
         if !self.covers_several {
-            return steps;
+            return if self.has_unrepairable() { steps + "; the log is damaged" } else { steps };
         }
         let mut sentence = format!("{}: {steps}", counted(self.logs.len() as u64, "log"));
-        if let Some(logs) = self.logs_that(LogRepair::loses_data) {
+        if let Some(logs) = self.logs_that(LogRepair::is_damaged) {
             sentence += &format!("; damaged: {logs}");
         }
         if let Some(logs) = failed {
             sentence += &format!("; failed for {logs}");
         }
         sentence
+    }
+
+    fn has_unrepairable(&self) -> bool {
+        self.logs.iter().any(|repair| !repair.unrepairable.is_empty())
     }
 
     fn logs_that(&self, holds: impl Fn(&LogRepair) -> bool) -> Option<String> {
@@ -204,6 +233,10 @@ struct RepairDocument<'a> {
     loses_data: bool,
     #[serde(skip_serializing_if = "is_zero")]
     readable_records: u64,
+    #[serde(skip_serializing_if = "is_zero")]
+    discarded_readable_records: u64,
+    #[serde(skip_serializing_if = "is_zero")]
+    unrepairable_findings: u64,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     failed: bool,
     done: Vec<StepDocument<'a>>,
@@ -240,11 +273,14 @@ impl<'a> RepairDocument<'a> {
             left.extend(repair.left.iter().map(|step| StepDocument::new(log, step)));
         }
         let readable = logs.iter().filter_map(|repair| repair.readable.as_ref());
+        let discarded = logs.iter().filter_map(|repair| repair.discarded.as_ref());
         RepairDocument {
             log: None,
             changed: !done.is_empty(),
             loses_data: logs.iter().any(LogRepair::loses_data),
             readable_records: readable.map(|readable| readable.count).sum(),
+            discarded_readable_records: discarded.map(|discarded| discarded.count).sum(),
+            unrepairable_findings: logs.iter().map(|repair| repair.unrepairable.len() as u64).sum(),
             failed: logs.iter().any(|repair| repair.failure.is_some()),
             done,
             left,
