@@ -84,10 +84,20 @@ pub(crate) fn config(name: &str, dir: PathBuf, address: &str, seeds: Seeds) -> N
     }
 }
 
+/// Gives a node so long an election timeout that a busy machine causes no election.
+pub(crate) fn steady(config: NodeConfig) -> NodeConfig {
+    NodeConfig { timing: Timing { election: Duration::from_secs(4), ..config.timing }, ..config }
+}
+
 impl Nodes {
     /// Bootstraps a cluster of nodes with these names.
     pub(crate) async fn bootstrap(names: &[&str]) -> Nodes {
         Nodes::bootstrap_with(names, |config| config).await
+    }
+
+    /// Like [`Nodes::bootstrap`], for a test that expects no election.
+    pub(crate) async fn bootstrap_steady(names: &[&str]) -> Nodes {
+        Nodes::bootstrap_with(names, steady).await
     }
 
     /// Like [`Nodes::bootstrap`], with other options for each node.
@@ -218,7 +228,7 @@ impl Nodes {
         let mut from = log.info().lowest;
         loop {
             let scan = async || match log.scan(from, all_records()).await {
-                Err(ServiceError::Failed(LogError::CatchingUp)) => None,
+                Err(ServiceError::Failed(LogError::CatchingUp | LogError::NoLeader)) => None,
                 chunk => Some(chunk.expect("a chunk")),
             };
             let chunk = until("the node catches up", scan).await;

@@ -13,7 +13,7 @@ use crate::nodes::{Nodes, PATIENCE, batch, config, listen, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_nodes_with_one_list_hold_one_log() {
-    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b", "c"]).await;
     let mut expected = Vec::new();
     for number in 0..9 {
         let first = format!("{number} first");
@@ -50,7 +50,7 @@ async fn a_node_alone_is_a_cluster_too() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_node_gets_the_log_from_the_others() {
-    let nodes = Nodes::bootstrap(&["a", "b"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b"]).await;
     nodes.append(0, &["before"]).await;
     let dir = tempfile::tempdir().expect("a directory");
     let (listener, address) = listen().await;
@@ -66,7 +66,7 @@ async fn a_new_node_gets_the_log_from_the_others() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_expected_offset_holds_on_every_node() {
-    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b", "c"]).await;
     nodes.append(0, &["x"]).await;
     for number in 0..nodes.len() {
         let log = nodes.log(number);
@@ -187,7 +187,7 @@ async fn a_second_node_with_a_name_does_not_push_out_the_first_one() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_node_removes_records_that_are_not_there() {
-    let nodes = Nodes::bootstrap(&["a", "b"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b"]).await;
     nodes.append(0, &["x"]).await;
     for number in 0..nodes.len() {
         let error = nodes.log(number).truncate_before(proglog::log::Offset(7)).await;

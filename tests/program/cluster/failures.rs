@@ -144,7 +144,7 @@ fn disk(used: u64) -> DiskWatch {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_quorum_of_full_disks_stops_appends_and_still_removes_old_records() {
-    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let value = "x".repeat(1000);
     for _ in 0..10 {
@@ -315,7 +315,7 @@ async fn a_node_with_an_old_copy_of_its_disk_is_fenced() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_was_removed_does_not_pass_off_its_records_as_all() {
-    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let removed = (leader + 1) % 3;
     nodes.append(removed, &["x"]).await;
@@ -332,7 +332,7 @@ async fn a_node_that_was_removed_does_not_pass_off_its_records_as_all() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_whose_disk_has_failed_sends_its_clients_elsewhere() {
-    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let broken = (leader + 1) % 3;
     nodes.append(broken, &["x"]).await;

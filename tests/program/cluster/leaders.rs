@@ -48,7 +48,7 @@ async fn a_leader_that_loses_its_quorum_ends_its_waiting_requests() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_hands_over_before_it_is_removed() {
-    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     nodes.append(leader, &["x"]).await;
     let log = nodes.log(leader);

@@ -85,7 +85,7 @@ async fn a_node_that_is_gone_gets_no_vote() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_node_that_is_waited_for_holds_up_no_other_change() {
-    let nodes = Nodes::bootstrap(&["a"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a"]).await;
     let dir = tempfile::tempdir().expect("a directory");
     join_and_die(&nodes, dir.path()).await;
     let log = nodes.log(0);

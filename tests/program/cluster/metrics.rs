@@ -1,8 +1,5 @@
 //! What each node shows of its cluster.
 
-use std::time::Duration;
-
-use proglog::cluster::{NodeConfig, Timing};
 use proglog::service::{ClusterChange, CommitLog};
 
 use crate::nodes::{Nodes, until};
@@ -19,7 +16,7 @@ fn of_peer(name: &str, peer: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_agree_on_who_leads_and_what_is_committed() {
-    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap_steady(&["a", "b", "c"]).await;
     nodes.append(0, &["x", "y"]).await;
     let leader = nodes.leader().await;
     assert_eq!(leaders(&nodes), [leader]);
@@ -50,10 +47,7 @@ async fn nodes_agree_on_who_leads_and_what_is_committed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
 async fn a_leader_shows_what_a_dead_node_lacks() {
-    // The same node has to lead all the time, also on a busy machine.
-    let timing = Timing { heartbeat: Duration::from_millis(100), election: Duration::from_secs(4) };
-    let slow = |config| NodeConfig { timing, ..config };
-    let mut nodes = Nodes::bootstrap_with(&["a", "b", "c"], slow).await;
+    let mut nodes = Nodes::bootstrap_steady(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let dead = (leader + 1) % 3;
     let living = (leader + 2) % 3;

@@ -7,13 +7,14 @@ use proglog::log::member::{Boundary, MemberLog};
 use proglog::log::{LogConfig, Offset};
 use proglog::service::{ClusterChange, CommitLog, ServerRole};
 
-use crate::nodes::{Nodes, all_records, batch, config, listen, until};
+use crate::nodes::{Nodes, all_records, batch, config, listen, steady, until};
 
 /// Starts a node that joins the one at `leader`, or that needs nobody.
 async fn start(name: &str, dir: &Path, leader: Option<&str>) -> (Node, String) {
     let (listener, address) = listen().await;
     let seeds = Seeds::Join(leader.into_iter().map(str::to_owned).collect());
-    let started = Node::start(listener, config(name, dir.to_owned(), &address, seeds), None).await;
+    let config = steady(config(name, dir.to_owned(), &address, seeds));
+    let started = Node::start(listener, config, None).await;
     (started.expect("a node that starts"), address)
 }
 

@@ -7,6 +7,7 @@ use proglog::wire::v1;
 use tokio::time::timeout;
 
 use crate::callers::{Callers, now_s, write};
+use crate::nodes::until;
 use crate::security::server::{Caller, Mode, PATIENCE, Server};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\n";
@@ -22,22 +23,22 @@ async fn client(server: &Server, callers: &Callers, token: &str) -> Client {
 }
 
 /// Follows the log while records are appended, until the tailing reader is rejected, and returns the code of its error.
-/// Calls `meanwhile` after the first record.
+/// Calls `meanwhile` after the first record. Returns `None` if the reader doesn't get that record.
 async fn followed_until_rejected(
     server: &Server,
     client: &Client,
     meanwhile: impl FnOnce(),
-) -> String {
+) -> Option<String> {
     let options = RecordsOptions { follow: true, ..RecordsOptions::default() };
     let mut records = client.records(Offset(0), options);
-    records.next_chunk().await.expect("the first record");
+    records.next_chunk().await.ok()?;
     meanwhile();
     loop {
         server.log.append(Batch::of(NewRecord::new("more"))).await.expect("appended");
         let next = timeout(PATIENCE, records.next_chunk()).await.expect("a record or the end");
         match next {
             Ok(chunk) => assert!(chunk.is_some(), "the stream ended without a word"),
-            Err(error) => return error.code().to_owned(),
+            Err(error) => return Some(error.code().to_owned()),
         }
     }
 }
@@ -52,17 +53,22 @@ async fn a_stream_ends_when_its_permission_does() {
         let guard = server.protection.guard.clone().expect("a guard");
         assert_eq!(guard.reload_if_changed()[1], Reload::Reloaded);
     };
-    assert_eq!(followed_until_rejected(&server, &client, revoke).await, "permission_denied");
+    let code = followed_until_rejected(&server, &client, revoke).await;
+    assert_eq!(code.as_deref(), Some("permission_denied"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stream_ends_when_its_token_does() {
     let callers = Callers::new();
     let server = Server::start(&callers, TOKENS, POLICY).await;
-    // The server accepts tokens until 30 seconds after they expire, so this one is valid for 2 more seconds.
-    let token = callers.token_until("root", now_s() - 28);
-    let client = client(&server, &callers, &token).await;
-    assert_eq!(followed_until_rejected(&server, &client, || ()).await, "unauthenticated");
+    // The server accepts tokens until 30 seconds after they expire, so each one is valid for 2 more seconds. On a busy
+    // machine, that may not be enough for the first record.
+    let code = until("a stream begins in time", async || {
+        let token = callers.token_until("root", now_s() - 28);
+        let client = client(&server, &callers, &token).await;
+        followed_until_rejected(&server, &client, || ()).await
+    });
+    assert_eq!(code.await, "unauthenticated");
 }
 
 #[tokio::test(flavor = "multi_thread")]
