@@ -69,7 +69,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("timestamps.md", 350),
     ("topics.md", 2400),
     ("transactions.md", 1100),
-    ("tutorial.md", 700),
+    // Raised from 700 for the output of `append` and `verify`.
+    ("tutorial.md", 760),
     // Raised from 950 for what to do about a damaged backup, and what a size limit removes after a restore.
     // Raised from 1,050 for the groups' offsets, and the producers that were overlooked.
     ("undo.md", 1300),

@@ -114,7 +114,7 @@ fn flags_that_a_message_names_without_a_command_exist() {
         for name in words.filter_map(|word| word.strip_prefix("--")) {
             let is_flag = name.starts_with(|c: char| c.is_ascii_lowercase());
             let flag = format!("--{}", name.trim_end_matches('-'));
-            let is_known = help.has_flag(&flag) || name == crate::docs::FLAG_OF_CURL;
+            let is_known = help.has_flag(&flag) || crate::docs::FLAGS_OF_OTHERS.contains(&name);
             assert!(is_known || !is_flag, "{}: {flag}", page.path.display());
         }
     }

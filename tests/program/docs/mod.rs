@@ -96,13 +96,14 @@ fn flags_that_are_named_exist() {
         // Blocks of code also have flags of other programs.
         let lines = page.text.lines().filter(|line| !line.starts_with("    "));
         for flag in lines.flat_map(|line| flags(line, "`--")) {
-            let is_known = known.contains(flag) || flag == FLAG_OF_CURL;
+            let is_known = known.contains(flag) || FLAGS_OF_OTHERS.contains(&flag);
             assert!(is_known, "{}: --{flag}", page.path.display());
         }
     }
 }
 
-const FLAG_OF_CURL: &str = "data-binary";
+/// The flags of curl and of Cargo that the manual and the messages name.
+const FLAGS_OF_OTHERS: [&str; 3] = ["data-binary", "locked", "path"];
 
 /// Returns the names of the flags that stand after `mark` in a text.
 fn flags<'a>(text: &'a str, mark: &'static str) -> impl Iterator<Item = &'a str> {
