@@ -16,6 +16,7 @@ use super::peers::peer::Peer;
 use super::peers::protocol::{INCOMPATIBLE, TOPICS_PROTOCOL, WAL_PROTOCOL, is_compatible};
 use super::raft::{ChangeError, boundary_checkpoint};
 use super::requests::forwarded;
+use super::requests::peer_copy::record_lost;
 use super::runtime::machine::{now_us, spawn_blocking};
 use crate::cluster::requests::{bucket, truncation};
 use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
@@ -88,9 +89,8 @@ impl PeersService {
         read.unwrap_or(Err(LogError::Panicked)).map_err(|error| match error {
             LogError::Aborted { .. } => Status::aborted(error.to_string()),
             LogError::OutOfRange { .. } => Status::out_of_range(error.to_string()),
-            // Only this code tells the peer that this node has lost the record.
-            LogError::Corrupt(_) => Status::data_loss(error.to_string()),
-            _ if error.is_disk_fault() => Status::data_loss(error.to_string()),
+            LogError::Corrupt(_) => record_lost(&error),
+            _ if error.is_disk_fault() => record_lost(&error),
             _ => Status::unavailable(error.to_string()),
         })
     }

@@ -8,7 +8,7 @@ use tonic::{Code, Status};
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::channels::Lane;
-use crate::log::{Fate, Frames, LogId, Offset, Outcomes, PackStatus};
+use crate::log::{Fate, Frames, LogError, LogId, Offset, Outcomes, PackStatus};
 use crate::service::{Chunk, Record, ScanLimits};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
@@ -19,6 +19,10 @@ const RPC_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The most offsets that one request for frames covers. A block of a pack has fewer records.
 const MAX_OFFSETS: u64 = 1 << 16;
+
+/// The details of a response that reports a lost record. Its code alone says nothing, since versions up to 0.1.6 give
+/// that code to nearly every failed read, even if they only lag.
+const RECORD_LOST: &[u8] = b"record lost";
 
 /// The ids of the other members.
 pub(crate) fn peers(member: &Member) -> Vec<u64> {
@@ -115,13 +119,18 @@ pub(crate) async fn fetch_frames(
     member.fetch_from(peer, call).await
 }
 
+/// The response of a node that has lost the record that it was asked for.
+pub(crate) fn record_lost(error: &LogError) -> Status {
+    Status::with_details(Code::DataLoss, error.to_string(), RECORD_LOST.into())
+}
+
 /// Whether a peer's failure says that it doesn't have a record, and won't get it. A learner that hasn't got that far
 /// could only copy it from another node.
 pub(crate) fn lacks_record(member: &Member, peer: u64, failure: &Status) -> bool {
     let is_learner =
         || member.consensus.status().members.iter().any(|it| it.id == peer && !it.is_voter);
     match failure.code() {
-        Code::DataLoss => true,
+        Code::DataLoss => failure.details() == RECORD_LOST,
         Code::OutOfRange | Code::NotFound => is_learner(),
         _ => false,
     }
