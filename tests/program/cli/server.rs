@@ -43,11 +43,14 @@ fn a_directory_and_a_server_give_the_same_output() {
     let directory = Place::new();
     let served = Place::new();
     let serving = served.serve();
+    let dir_flag = format!("--dir {}", directory.log().display());
     let same = |words: &str, input: &[u8]| {
         let on_directory = directory.run_with(&words.replacen(" -- ", " ", 1), input);
         let on_server = run_with(&serving, words, input);
         assert_eq!(on_server.stdout, on_directory.stdout, "{words}: {}", on_server.stderr);
-        assert_eq!(on_server.stderr, on_directory.stderr, "{words}");
+        // A hint names the server or the directory that it is about.
+        let said = on_server.stderr.replace(&format!("--server {}", serving.grpc), &dir_flag);
+        assert_eq!(said, on_directory.stderr, "{words}");
         assert_eq!(on_server.exit, on_directory.exit, "{words}");
     };
     same("append", b"");

@@ -116,7 +116,7 @@ async fn a_node_of_the_old_cluster_is_not_told_to_recover() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
-async fn nodes_that_can_not_commit_are_not_ready_and_keep_their_directories() {
+async fn a_leader_that_reads_a_damaged_entry_sends_a_snapshot_instead() {
     let mut servers = Servers::start_with(&["--wal-bytes=1MiB"]).await;
     servers.end(1, Signal::TERM);
     let text = noise(100 * 200);
@@ -135,13 +135,12 @@ async fn nodes_that_can_not_commit_are_not_ready_and_keep_their_directories() {
     for number in 0..2 {
         servers.start_one(number);
     }
-    let said = servers.wait_for_problem(0, "commits nothing").await;
-    assert!(!said.contains("aside"), "{said}");
+    let record = servers.wait_for_status(1, "/v1/records/999", 200).await;
+    assert!(record.contains(values[99]), "{record}");
+    assert!(servers.said(0).contains("the WAL is damaged"));
     for number in 0..2 {
-        assert_eq!(servers.get(number, "/readyz").await.expect("a response").0, 503);
+        servers.wait_for_status(number, "/readyz", 200).await;
     }
-    servers.start_one(2);
-    servers.wait_for_status(0, "/readyz", 200).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
