@@ -73,7 +73,7 @@ pub(super) fn append(
 fn check_ready(status: &FullStatus, expected: Option<u64>) -> Result<(), Failure> {
     if let Some((code, message)) = &status.log.refusal {
         let failure = Failure::new(log_failure::exit_by_code(code), code.clone(), message.clone());
-        return Err(failure.hint("records can still be read; look at the server's log"));
+        return Err(failure.hint("records can still be read; don't stop the server before you have looked at its log, which says what to do"));
     }
     let next = status.append_offset;
     match expected.map(Offset) {
