@@ -230,6 +230,21 @@ fn the_partitions_of_a_session_take_turns() {
 }
 
 #[test]
+fn idle_partitions_of_a_session_leave_room_for_records() {
+    let broker = Broker::start();
+    let mut admin = broker.connect();
+    admin.create_topic("wide", 30, &[]).expect("created");
+    let wanted = positions("wide", 30);
+    // The fields of all partitions would exceed this limit.
+    let mut client = Client { max_bytes: 1000, ..Client::new(broker.connect(), 12) };
+    assert_eq!(client.news(&wanted).len(), 30);
+    for _ in 0..3 {
+        produce(&mut admin, "wide").expect("stored");
+    }
+    assert_eq!(client.news(&wanted), [Ok(([3, 3, 0], vec![0, 1, 2]))]);
+}
+
+#[test]
 fn a_session_gets_no_records_once_its_permission_is_revoked() {
     let admin_policy = "p, admin, *, produce\np, admin, *, admin\n";
     let guarded = Guarded::start(&format!("{admin_policy}p, reader, *, consume\n"));

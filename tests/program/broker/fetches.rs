@@ -1,11 +1,13 @@
 //! Fetches on one connection, which keeps their logs and waiters between requests.
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::{FetchRequest, MetadataRequest};
+use kafka_protocol::messages::{ApiKey, FetchRequest, FetchResponse, MetadataRequest};
 
 use crate::broker::support::{Broker, TOPIC};
 use crate::broker::wire::{Wire, only, text};
-use crate::kafka::{Batch, Connection, Outcome, Record, code, decode};
+use crate::kafka::{
+    Batch, Connection, Outcome, Record, Transactional, code, decode, position_after,
+};
 
 fn produce(connection: &mut Connection, value: &[u8]) -> i64 {
     connection.produce(TOPIC, &Batch::of(&[Record::of(value)]).encode()).expect("stored")
@@ -90,6 +92,60 @@ fn each_partition_gets_its_turn_beside_a_backlog() {
         }
         assert!(starved.is_empty(), "{starved:?} starve at {max_bytes} bytes, rotation {rotation}");
     }
+}
+
+/// Fetches the first `n_partitions` of a topic from 0 to `end`. Returns the length of the longest response.
+fn longest_response(wire: &Wire, topic: &str, n_partitions: usize, end: i64, limit: i32) -> usize {
+    // The correlation id, and in the flexible versions the header's tagged fields.
+    let header_bytes = if wire.version < 12 { 4 } else { 5 };
+    let mut positions = vec![0; n_partitions];
+    let mut longest = 0;
+    while positions.iter().any(|position| *position < end) {
+        let partitions = (0..).zip(&positions).map(|(index, position)| {
+            let partition = FetchPartition::default().with_partition(index);
+            partition.with_fetch_offset(*position).with_partition_max_bytes(1 << 20)
+        });
+        let topic = FetchTopic::default().with_topic(text(topic));
+        let topics = vec![topic.with_partitions(partitions.collect())];
+        let request = FetchRequest::default().with_max_bytes(limit).with_topics(topics);
+        let body = wire.exchange(ApiKey::Fetch, &request).expect("a response");
+        longest = longest.max(header_bytes + body.len());
+
+        let response: FetchResponse = wire.decode(ApiKey::Fetch, body);
+        let before = positions.clone();
+        for (position, fetched) in positions.iter_mut().zip(&only(&response.responses).partitions) {
+            let batches = fetched.records.as_deref().unwrap_or_default();
+            *position = position_after(batches).unwrap_or(*position);
+        }
+        assert_ne!(positions, before, "the consumer is STUCK");
+    }
+    longest
+}
+
+#[test]
+fn the_limit_of_a_fetch_covers_the_whole_response_but_lets_a_first_batch_pass() {
+    const N_PARTITIONS: usize = 24;
+    let broker = Broker::start();
+    let value = "v".repeat(100);
+    let topic = &"long".repeat(50);
+    broker.connect().create_topic(topic, N_PARTITIONS as i32, &[]).expect("created");
+    let partitions = Vec::from_iter((0..N_PARTITIONS as i32).map(|index| (&**topic, index)));
+    let mut producer = Transactional::start(broker.address(), "app");
+    // A consumer gets past aborted records by markers, which take room, too.
+    for (is_commit, end) in [(true, 3), (false, 6)] {
+        producer.add_all(&partitions);
+        for (topic, index) in &partitions {
+            let batch = Batch::of(&vec![Record::of(value.as_bytes()); 3]);
+            producer.produce(topic, *index, batch).expect("stored");
+        }
+        assert_eq!(producer.try_end(is_commit), Some(Ok(())));
+        for (version, limit) in [(4, 2000), (11, 2000), (12, 2000), (12, 5000)] {
+            let wire = Wire::new(broker.connect(), version);
+            let longest = longest_response(&wire, topic, N_PARTITIONS, end, limit);
+            assert!((limit / 2..=limit).contains(&(longest as i32)), "{longest} of {limit} bytes");
+        }
+    }
+    assert!(longest_response(&Wire::new(broker.connect(), 12), topic, N_PARTITIONS, 6, 1) < 2000);
 }
 
 #[test]

@@ -52,7 +52,8 @@ const MAX_SLACK: Duration = Duration::from_millis(100);
 /// The pause before a response that is still below `min_bytes` is read again.
 const ACCUMULATION: Duration = Duration::from_millis(25);
 
-/// An upper bound on the fields of a partition in a response, without its batches.
+/// An upper bound on the fields of a partition in a response, without its batches. It also bounds those of a topic
+/// without its name, together with those that a response has only once.
 const PARTITION_BYTES: usize = 48;
 
 /// Serves a fetch, and returns the memory that is reserved for the response, or `None` if none could be reserved.
@@ -87,11 +88,12 @@ async fn long_poll(
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
     let mut node = call.set.backend.watch_state();
     let field_bytes = bytes_of_fields(topics);
+    let batch_bytes = room_for_batches(request, field_bytes);
     let topics = &*with_names(call, topics);
     let partitions = partitions_in_turn(call, topics, watched).await;
     let read = || async {
         let topics = check_topics(call, topics, version);
-        Attempt::new(call, request, topics, &partitions).read_all().await
+        Attempt::new(call, request, batch_bytes, topics, &partitions).read_all().await
     };
     let memory_bytes = |attempt: &Attempt| attempt.memory_bytes + field_bytes;
     let mut may_wait = true;
@@ -199,6 +201,17 @@ async fn wait_for_any(
 /// An upper bound on the length of a response without its batches.
 fn bytes_of_fields(topics: &Topics<FetchPartition>) -> usize {
     topics.iter().map(|(name, it)| name.len() + (1 + it.len()) * PARTITION_BYTES).sum()
+}
+
+/// What the consumer's limit leaves for batches. The limit has to cover the response's own fields, because librdkafka
+/// may drop a response that exceeds it by more than 512 bytes.
+fn room_for_batches(fetch: &Fetch, field_bytes: usize) -> usize {
+    let limit = fetch.max_bytes.max(0) as usize;
+    // An incremental response leaves out the idle partitions. Thousands of them must not reduce it to one record.
+    if matches!(fetch.session, SessionUse::Incremental { .. }) && field_bytes >= limit {
+        return limit / 2;
+    }
+    limit.saturating_sub(field_bytes)
 }
 
 /// Writes the body of a response. An incremental one leaves out the partitions about which it has nothing new.

@@ -78,9 +78,11 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
+    /// `batch_bytes` is the part of the consumer's limit that the batches may take.
     pub(super) fn new(
         call: &Call<'_>,
         fetch: &Fetch,
+        batch_bytes: usize,
         topics: Vec<Result<Option<BatchCodec>, Failure>>,
         partitions: &Arc<[Partition]>,
     ) -> Attempt {
@@ -94,7 +96,7 @@ impl Attempt {
             has_plain_batches: catalog.is_some_and(|catalog| catalog.has_plain_batches),
             min_bytes: fetch.min_bytes.max(0) as usize,
             requested_bytes,
-            max_bytes: requested_bytes.min(MAX_BYTES).min(broker.response_budget.room()),
+            max_bytes: batch_bytes.min(MAX_BYTES).min(broker.response_budget.room()),
             n_bytes: 0,
             skipped_bytes: 0,
             memory_bytes: 0,
@@ -273,8 +275,14 @@ impl Attempt {
         // The offsets up to `next` have only aborted records, or none, as after a repair. An abort marker moves the
         // consumer past them. Without it, the consumer's position would never reach the end of the log.
         if fetched.batches.n_bytes == 0 && fetched.next > from {
-            fetched.batches.bytes = abort_marker(fetched.next.0 - 1);
-            fetched.batches.n_bytes = fetched.batches.bytes.len();
+            let marker = abort_marker(fetched.next.0 - 1);
+            if self.n_bytes > 0 && self.n_bytes + marker.len() > self.max_bytes {
+                self.is_final = true;
+                self.is_full = true;
+                return Fetched::nothing(from);
+            }
+            fetched.batches.n_bytes = marker.len();
+            fetched.batches.bytes = marker;
         }
         self.is_final |= fetched.next < end;
         self.n_bytes += fetched.batches.n_bytes;
