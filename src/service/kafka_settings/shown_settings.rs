@@ -5,7 +5,7 @@ use super::settings_table::Kind::{self, Boolean, Int};
 use super::settings_table::Rule::{
     self, Evicts, Harmless, Honoured, IfSynced, Only, TimestampAhead, TimestampType, UpToQuorum,
 };
-use super::settings_table::{CREATE_TIME, TABLE, text};
+use super::settings_table::{CREATE_TIME, TABLE, UNLIMITED, text};
 use super::topic_settings::{TopicDefaults, TopicSettings};
 use crate::log::SettingKey::{
     self, Compact, CompactMaxLag, CompactMinLag, Compress, MaxRecordBytes, RetainAge, RetainBytes,
@@ -71,7 +71,8 @@ impl TopicSettings {
             let is_true = |given: &&str| {
                 !matches!(rule, Evicts) || given.eq_ignore_ascii_case(&self.evicts.to_string())
             };
-            let given = definition.text(name).filter(is_true).map(str::to_owned);
+            let given = definition.text(name).filter(is_true);
+            let given = given.map(|given| self.acceptable(rule, given, definition.n_replicas));
             let Some(value) = given.or_else(|| described(rule, settings, definition)) else {
                 return inherited;
             };
@@ -81,6 +82,24 @@ impl TopicSettings {
             Some(Config { name, kind, value, source, is_read_only: false, fallback })
         };
         TABLE.iter().filter_map(config).collect()
+    }
+
+    /// The text that a topic has stored, unless this server would reject it. A topic that was moved or restored may ask
+    /// for more replicas or syncs than it gets here. It then shows what it gets, so that tools can write that back.
+    fn acceptable(&self, rule: Rule, given: &str, n_replicas: Option<u16>) -> String {
+        match rule {
+            UpToQuorum if self.objection(rule, given).is_some() => {
+                self.min_in_sync(n_replicas).to_string()
+            }
+            IfSynced if self.objection(rule, given).is_some() => UNLIMITED.to_owned(),
+            _ => given.to_owned(),
+        }
+    }
+
+    /// The `min.insync.replicas` that describes a topic with this replication factor. Tools raise an alarm if a
+    /// partition has fewer replicas in sync than this.
+    fn min_in_sync(&self, n_replicas: Option<u16>) -> usize {
+        self.quorum.min(n_replicas.map_or(self.quorum, usize::from))
     }
 
     /// A setting of a topic that has no value of its own for it. `None` if the setting is ignored, because no value
@@ -101,11 +120,7 @@ impl TopicSettings {
             }
             Only(value, _) => return Some(Config::settable(name, kind, value)),
             Evicts => return Some(Config::fixed(name, kind, self.evicts, !self.evicts)),
-            UpToQuorum => {
-                // Tools raise an alarm if a partition has fewer replicas in sync than this.
-                let n_replicas = n_replicas.map_or(self.quorum, usize::from);
-                return Some(Config::settable(name, kind, self.quorum.min(n_replicas)));
-            }
+            UpToQuorum => return Some(Config::settable(name, kind, self.min_in_sync(n_replicas))),
             Harmless | IfSynced => return None,
         };
         Some(of_broker.inherited_as(name))

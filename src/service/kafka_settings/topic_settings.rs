@@ -163,7 +163,7 @@ impl TopicSettings {
     }
 
     /// Returns the reason to reject a value, if the server wouldn't do what that value asks for.
-    fn objection(&self, rule: Rule, value: &str) -> Option<String> {
+    pub(super) fn objection(&self, rule: Rule, value: &str) -> Option<String> {
         let is = |other: &str| value.eq_ignore_ascii_case(other);
         match rule {
             Only(only, reason) if !is(only) => Some(format!("{reason}; use {only}")),
