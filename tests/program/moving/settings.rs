@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::support::{Move, assert_says, bounds, produce, run};
-use crate::broker::support::{block_on, until};
-use crate::kafka::{Connection, Fields, Record};
+use crate::broker::support::{block_on, until, until_tick};
+use crate::kafka::{Connection, Fields, Record, Transactional, code};
+use crate::servers::Servers;
 
 const ALTER_CONFIGS: i16 = 33;
 
@@ -100,6 +101,60 @@ fn a_size_limit_is_raised_to_what_the_copy_needs_and_follows_the_source() {
     assert!(!moving.backup("").stderr.contains("raised"));
     let settings = moving.serve(&[]).own_configs("sized");
     assert_eq!(settings, Ok(texts(&[("retention.bytes", "500000")])));
+}
+
+#[test]
+fn the_size_limit_of_a_topic_with_gaps_applies_but_keeps_what_the_source_has() {
+    let mut moving = Move::start(&[]);
+    moving.create("sized", &[("retention.bytes", "100000")]);
+    let mut producer = Transactional::start(&moving.source.kafka[0], "app");
+    for is_commit in [true, false, true] {
+        producer.send("sized", 0, &[&"v".repeat(200_000)]).expect("stored");
+        assert_eq!(producer.try_end(is_commit), Some(Ok(())));
+    }
+    moving.backup("--prune --final").success();
+    let mut copy = moving.serve(&["--retain-age", "1d"]);
+    // Retention visits the logs in the order of their names.
+    copy.create_topic("z-new", 1, &[]).expect("created");
+    produce(&mut copy, "z-new", &[two_days_old()]);
+    until("retention", || (bounds(&mut copy, "z-new") == [1, 1]).then_some(()));
+    assert_eq!(bounds(&mut copy, "sized"), [0, 3]);
+
+    // The limit was raised to 1 MiB, for which it takes two of these records.
+    for _ in 0..4 {
+        produce(&mut copy, "sized", &[Record::of(&vec![b'v'; 700_000])]);
+    }
+    until_tick("the limit applies", || (bounds(&mut copy, "sized") == [5, 7]).then_some(()));
+}
+
+#[test]
+fn a_topic_that_asks_for_more_replicas_or_syncs_than_it_gets_shows_what_can_be_written_back() {
+    let source = block_on(Servers::with_kafka(2, &["--election-timeout=4s"]));
+    let leader = block_on(source.leader());
+    let given = [("flush.messages", "1"), ("flush.ms", "5"), ("min.insync.replicas", "2")];
+    let connect = || Connection::to(&source.kafka[leader]);
+    until("a topic", || connect().create_topic("orders", 1, &[]).ok());
+    // A leader stores these texts only once it knows the other node's version.
+    until("the settings are stored", || {
+        given
+            .iter()
+            .try_for_each(|(name, value)| connect().set_config("orders", name, value))
+            .ok()?;
+        (connect().own_configs("orders") == Ok(texts(&given))).then_some(())
+    });
+    let mut moving = Move::of(source);
+    moving.backup("").success();
+
+    let mut copy = moving.serve(&["--fsync", "never"]);
+    let never = &*i64::MAX.to_string();
+    let shown = [("flush.messages", never), ("flush.ms", never), ("min.insync.replicas", "1")];
+    assert_eq!(copy.own_configs("orders"), Ok(texts(&shown)));
+    for (name, value) in given {
+        assert_eq!(copy.set_config("orders", name, value), Err(code::INVALID_CONFIG), "{name}");
+    }
+    for (name, value) in shown {
+        assert_eq!(copy.set_config("orders", name, value), Ok(()), "{name}");
+    }
 }
 
 #[test]
