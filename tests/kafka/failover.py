@@ -108,10 +108,16 @@ def check_transactions_and_admin_clients_go_on_while_the_former_leader_is_down()
             producer.commit_transaction(WAIT)
             committed.append(producer)
 
+        def check_group(client: AdminClient) -> None:
+            offsets = result(client.list_consumer_group_offsets([ck.ConsumerGroupTopicPartitions("copiers")]))
+            assert [each.offset for each in offsets.topic_partitions] == [1]
+            assert result(client.describe_consumer_groups(["copiers"])).state.name == "EMPTY"
+
         commit(copier)
         commit(idler)
         admin = admin_client(bootstrap_servers=brokers)
         admin.list_topics("orders", timeout=WAIT)
+        check_group(admin)
         nodes.stop(nodes.leader(), 9)
         leader = nodes.address(nodes.leader(), "kafka")
 
@@ -129,6 +135,7 @@ def check_transactions_and_admin_clients_go_on_while_the_former_leader_is_down()
             client.list_topics("orders", timeout=WAIT)
             listed = client.list_consumer_groups(request_timeout=WAIT).result()
             assert ([each.group_id for each in listed.valid], listed.errors) == (["copiers"], []), listed.errors
+            check_group(client)
         with contextlib.closing(kafka.KafkaAdminClient(bootstrap_servers=leader)) as other:
             assert "copiers" in str(other.list_groups())
 

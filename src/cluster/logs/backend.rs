@@ -252,8 +252,8 @@ impl Backend for Frontend {
             let addresses = addresses.unwrap_or_default();
             let is_available =
                 is_own || is_leader || state.peer_table.is_available(id, GOSSIP_MAX_AGE);
-            let silence = state.peer_table.silence(id);
-            BrokerInfo { name, addresses, is_leader, is_voter, is_available, silence }
+            let protocol = state.peer_table.last_protocol(id);
+            BrokerInfo { name, addresses, is_leader, is_voter, is_available, protocol }
         };
         Some((member.links.cluster, status.members.iter().cloned().map(broker).collect()))
     }

@@ -32,6 +32,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::api;
 use super::api::produce::{self, Accepted};
+use super::awaited_offsets::AwaitedOffsets;
 use super::broker::{Broker, Opened, method_name};
 use super::call::{Call, Client};
 use super::client_codecs::ClientCodecs;
@@ -109,6 +110,7 @@ struct Connection<'a, S> {
     unacknowledged: Arc<Unacknowledged>,
     watched: Watched,
     fetch_session: FetchSession,
+    awaited_offsets: AwaitedOffsets,
     login: Login<'a>,
     broker: &'a Broker,
     client: &'a Client,
@@ -145,6 +147,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         unacknowledged: Arc::default(),
         watched: Watched::default(),
         fetch_session: FetchSession::default(),
+        awaited_offsets: AwaitedOffsets::default(),
         login: Login::new(&broker.admission, client, broker.config.header_read_timeout),
         header: Header::default(),
         is_ending: false,
@@ -202,6 +205,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 _ = ending.next() => Err(End::Quiet),
                 () = &mut expired => Err(End::Quiet),
                 () = self.login.revoked() => Err(End::Quiet),
+                () = self.awaited_offsets.overdue(self.broker) => Err(End::Quiet),
             };
             if let Err(end) = step {
                 return end;
@@ -411,14 +415,28 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         // On a node that is cut off from its cluster, these requests would wait for a leader that the node can't find.
         // Closing the connection makes the client ask another node. A fetch isn't among them, because it notices the
         // change itself and responds with an error.
-        let needs_leader = matches!(request, Other::Metadata { .. } | Other::ListOffsets(_));
+        let needs_leader = matches!(
+            request,
+            Other::Metadata { .. }
+                | Other::ListOffsets(_)
+                | Other::OffsetFetch(_)
+                | Other::DescribeGroups(_)
+                | Other::ConsumerGroupDescribe(_)
+        );
+        let announced = match &request {
+            Other::AddOffsetsToTxn(claim, group) if self.forgets_brokers => {
+                Some((claim.id.clone(), group.clone()))
+            }
+            _ => None,
+        };
+
         let call = call(self.broker, (self.client, self.opened), &self.login, &self.header)?;
         let call = Call { codecs: self.codecs, forgets_brokers: self.forgets_brokers, ..call };
         let mut node = call.set.backend.watch_state();
         // Whatever error FindCoordinator returns, the client would keep asking this node, so the connection is closed.
         self.is_ending |=
             matches!(request, Other::FindCoordinator { .. }) && node.current().is_cut_off;
-        tokio::select! {
+        let memory = tokio::select! {
             biased;
             responded = api::respond(&call, request, &mut self.watched, &mut self.fetch_session, out) => responded.ok_or_else(|| unavailable(self.broker, &self.header)),
             () = node.cut_off(), if needs_leader => Err(unavailable(self.broker, &self.header)),
@@ -426,7 +444,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             () = self.shutdown.requested(), if may_wait => Err(End::Quiet),
             () = sleep_until(self.login.deadline), if may_wait && self.broker.admission.is_guarded() => Err(End::Quiet),
             () = self.login.revoked(), if may_wait => Err(End::Quiet),
+        }?;
+
+        if let Some((transactional_id, group)) = announced
+            && out.main_error == code::NONE
+        {
+            self.awaited_offsets.begin(self.broker, transactional_id, group);
         }
+        Ok(memory)
     }
 
     /// Passes a SASL message to the login. If the server is too busy to check it, the connection is closed, so that the

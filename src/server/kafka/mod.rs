@@ -19,6 +19,7 @@
 //! fetch_session   lets a connection's fetches name only the partitions that have changed
 //! decompressor    decompresses produced batches on all cores
 //! unacknowledged  tracks the batches of idempotent producers that are in flight or have failed
+//! awaited_offsets notices a producer of librdkafka that hangs before it sends its offsets
 //! api             the handlers of the requests
 //! decoded         decodes a request, and estimates the memory that serving it takes
 //! frames, login   read a connection's requests, and authenticate its client
@@ -28,14 +29,15 @@
 //! Invariants
 //! - A malformed request closes its own connection and affects nothing else. Memory is reserved from a budget before it
 //!   is allocated.
-//! - Only the leader serves partitions and groups. A response that tells a client where to start reading, or that its
-//!   offset is past the end of a log, comes from a linearizable read. A deposed leader could otherwise make a consumer
-//!   move to a wrong position.
+//! - Only the leader serves partitions and changes groups, but every node describes groups and returns their offsets.
+//!   A response that tells a client where to start reading, or that its offset is past the end of a log, comes from a
+//!   linearizable read. A follower or a deposed leader could otherwise make a consumer move to a wrong position.
 //! - An append whose outcome is unknown is never reported as "not leader", because clients take that error to mean that
 //!   the batch wasn't stored. Nor is the unknown outcome of a commit reported as `INVALID_TXN_STATE`, which they take
 //!   for an abort.
 
 mod api;
+mod awaited_offsets;
 mod blocking;
 mod broker;
 mod call;

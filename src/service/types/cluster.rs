@@ -126,6 +126,6 @@ pub(crate) struct BrokerInfo {
     pub(crate) is_voter: bool,
     /// Whether it has responded lately.
     pub(crate) is_available: bool,
-    /// The time since this node has last heard from it, if it has.
-    pub(crate) silence: Option<Duration>,
+    /// The peer protocol that it has last reported to this node, or 0 if it never has.
+    pub(crate) protocol: u32,
 }

@@ -12,7 +12,7 @@ use crate::broker::wire::{Wire, text};
 use crate::kafka::{Commit, Connection, Fields, Member, Outcome, Transactional, code};
 
 /// A member of [`GROUP`] that subscribes to [`TOPIC`].
-struct Worker {
+pub(super) struct Worker {
     wire: Wire,
     member: Member,
     /// The last assignment that it has got.
@@ -20,7 +20,7 @@ struct Worker {
 }
 
 impl Worker {
-    fn try_join(connection: Connection, id: &str) -> Outcome<Worker> {
+    pub(super) fn try_join(connection: Connection, id: &str) -> Outcome<Worker> {
         let member = Member { id: id.to_owned(), generation: 0, ..Member::outside(GROUP) };
         let mut worker =
             Worker { wire: Wire::new(connection, 0), member, assigned: TopicPartitions::default() };
@@ -47,7 +47,7 @@ impl Worker {
     }
 
     /// Sends a heartbeat that lists these partitions, and returns the assignment.
-    fn list(&mut self, partitions: &[i32]) -> Outcome<Vec<i32>> {
+    pub(super) fn list(&mut self, partitions: &[i32]) -> Outcome<Vec<i32>> {
         let response = self.wire.call(&self.request(partitions));
         if response.error_code != 0 {
             return Err(response.error_code);

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 
 use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{Consumer, GROUP, TOPIC, block_on, until};
-use crate::kafka::{Batch, Connection, Fields, Record, Transactional, api, code};
+use crate::kafka::{Batch, Connection, Fields, Record, api, code};
 use crate::servers::NAMES;
 
 /// The longest wait that a fetch gets.
@@ -29,6 +29,18 @@ fn named_leader(connection: &mut Connection) -> String {
     });
     let leader = response.i32();
     brokers.into_iter().find(|(id, _)| *id == leader).expect("a leader").1
+}
+
+/// The sorted addresses of the brokers that a node lists for a client library.
+pub(super) fn listed(address: &str, software: &str, version: &str) -> Vec<String> {
+    let mut connection = Connection::of_software(address, software, version);
+    let mut addresses = send_metadata(&mut connection).receive().array(|broker| {
+        let address = format!("{}:{}", broker.skip(4).string(), broker.i32());
+        let _rack = broker.string();
+        address
+    });
+    addresses.sort();
+    addresses
 }
 
 /// Begins an append over HTTP, and returns once the server waits for its one byte.
@@ -56,20 +68,8 @@ fn a_follower_names_the_leader_on_the_connection_of_a_batch_that_it_has_rejected
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn a_failed_node_stays_listed_only_where_librdkafkas_transactions_need_it() {
+fn a_failed_node_stays_listed_only_for_the_clients_that_would_forget_it() {
     let (mut servers, old) = start_cluster(&[]);
-    let listed = |address: &str, software: &str, version: &str| {
-        let mut connection = Connection::to(address);
-        let software = Fields::default().i8(0).compact(software).compact(version).i8(0);
-        connection.call(api::API_VERSIONS, 3, &software);
-        let mut addresses = send_metadata(&mut connection).receive().array(|broker| {
-            let address = format!("{}:{}", broker.skip(4).string(), broker.i32());
-            let _rack = broker.string();
-            address
-        });
-        addresses.sort();
-        addresses
-    };
     servers.end(old, Signal::KILL);
     let new = find_coordinator(&servers, Some(old));
     let leader = servers.kafka[new].as_str();
@@ -78,17 +78,15 @@ fn a_failed_node_stays_listed_only_where_librdkafkas_transactions_need_it() {
     running.sort_unstable();
     for address in running {
         until("it has failed", || {
-            (listed(address, "librdkafka", "2.16.0") == running).then_some(())
+            (listed(address, "apache-kafka-java", "4.3.0") == running).then_some(())
         });
     }
-    Transactional::start(leader, "app");
     let mut with_stand_in = [leader, follower, follower];
     with_stand_in.sort_unstable();
     for address in running {
         assert_eq!(listed(address, "librdkafka", "2.16.0"), with_stand_in);
         assert_eq!(listed(address, "a-binding", "1.0-rdkafka-2.10.0"), with_stand_in);
         assert_eq!(listed(address, "librdkafka", "2.9.1"), running);
-        assert_eq!(listed(address, "apache-kafka-java", "4.3.0"), running);
     }
 }
 

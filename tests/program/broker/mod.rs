@@ -13,6 +13,7 @@
 //! - `backups`: a backup has each transaction whole or not at all, and what is served or restored from it
 //! - `deletions`: the log start offset after DeleteRecords, for every reader and in backups
 //! - `leaders`: what clients are told when their leader stops, or loses its quorum
+//! - `followers`: every node describes groups and returns their offsets
 //! - `upgrades`: what is offered and accepted while a node is older, or down
 //! - `rollbacks`: `--compatible-with`, and what operators are told about a rollback
 //! - `retained_bytes`: a size limit in copies, across an upgrade, and beside a backlog
@@ -52,6 +53,7 @@ mod deletions;
 mod fetch_sessions;
 mod fetcher;
 mod fetches;
+mod followers;
 mod full_groups;
 mod layouts;
 mod leaders;

@@ -29,9 +29,13 @@ pub(crate) fn find_coordinator(servers: &Servers, absent: Option<usize>) -> usiz
     let connect = |number: usize| Connection::to(&servers.kafka[number]);
     // A node closes its connections when it becomes the leader, so the other requests wait until one has.
     let is_leading = |number: &usize| {
-        let body = Fields::default().string(GROUP).i32(0);
-        let response = connect(*number).send(api::OFFSET_FETCH, 2, &body).try_receive();
-        response.is_some_and(|mut response| response.skip(4).outcome().is_ok())
+        // Only a coordinator that has a quorum says that there is no such group.
+        let body = Fields::default().i32(1).string("absent");
+        let response = connect(*number).send(api::DELETE_GROUPS, 1, &body).try_receive();
+        response.is_some_and(|mut response| {
+            let _group = response.skip_throttle_time().skip(4).string();
+            response.outcome() == Err(code::GROUP_ID_NOT_FOUND)
+        })
     };
     until("a coordinator", || {
         let leader = present.iter().copied().find(is_leading)?;
@@ -97,11 +101,10 @@ fn only_the_leader_coordinates_and_its_groups_survive_a_failover() {
         follower.send_sync(&other.member, &[]).synced().map(drop),
         follower.heartbeat(&other.member),
         follower.commit(&other.member, Commit::new(TOPIC, 0, 6)),
-        follower.all_committed(GROUP).map(drop),
         follower.leave(&other.member),
         follower.delete_group(GROUP),
     ];
-    assert_eq!(outcomes, [Err(code::NOT_COORDINATOR); 7]);
+    assert_eq!(outcomes, [Err(code::NOT_COORDINATOR); 6]);
     assert_eq!(follower.delete_topic("@default"), Err(code::INVALID_TOPIC_EXCEPTION));
     assert_eq!(follower.fetch(TOPIC, 0), Err(code::NOT_LEADER_OR_FOLLOWER));
     let batch = Batch::of(&[Record::of(b"a")]).encode();

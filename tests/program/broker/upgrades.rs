@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::broker::conformance::settings::Change::Set;
 use crate::broker::conformance::settings::{self, TOPIC_RESOURCE, assert_own, codes};
 use crate::broker::definitions::{alter, create, replicas};
+use crate::broker::leaders::listed;
 use crate::broker::producer_codecs::{LZ4, batch, learned, shown};
 use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{TOPIC, block_on, until};
@@ -169,4 +170,17 @@ fn a_transactional_producer_is_told_to_retry_until_the_last_node_has_transaction
     let address = &servers.kafka[find_coordinator(&servers, Some(DOWN))];
     let mut producer = Transactional::start(address, "other");
     producer.send(TOPIC, 0, &["a"]).and_then(|_| producer.commit()).expect("committed");
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn beside_a_node_of_0_1_6_a_failed_node_is_listed_only_for_transactions() {
+    let (mut servers, _) = start_cluster(&[]);
+    restart_without_one(&mut servers, |release| release["protocol"] = 10.into());
+    let address = &servers.kafka[find_coordinator(&servers, Some(DOWN))];
+    let n_listed = |software| listed(address, software, "2.16.0").len();
+    until("both nodes are listed", || (n_listed("kgo") == 2).then_some(()));
+    assert_eq!(n_listed("librdkafka"), 2);
+    Transactional::start(address, "app");
+    assert_eq!(n_listed("librdkafka"), 3);
 }

@@ -140,6 +140,14 @@ impl Connection {
         Connection(stream)
     }
 
+    /// Connects, and names the client's library in ApiVersions.
+    pub(crate) fn of_software(address: &str, name: &str, version: &str) -> Connection {
+        let mut connection = Connection::to(address);
+        let software = Fields::default().i8(0).compact(name).compact(version).i8(0);
+        assert_eq!(connection.call(api::API_VERSIONS, 3, &software).outcome(), Ok(()));
+        connection
+    }
+
     /// Sends these bytes as one request.
     pub(crate) fn send_frame(&mut self, request: &[u8]) -> &mut Connection {
         self.0.write_all(&Fields::default().bytes(request).0).expect("sent");

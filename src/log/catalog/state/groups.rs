@@ -31,9 +31,14 @@ impl Catalog {
         MAX_BYTES.saturating_sub(self.n_bytes - own_bytes)
     }
 
+    /// The state of a group, as its coordinator has last stored it.
+    pub(crate) fn group_state(&self, group: &str) -> Option<&[u8]> {
+        self.groups.get(group).map(|state| &**state)
+    }
+
     /// The members of a group. A state that can't be read has none, as for the coordinator.
     pub(crate) fn members(&self, group: &str) -> StoredGroup<'_> {
-        self.groups.get(group).and_then(|bytes| StoredGroup::decode(bytes)).unwrap_or_default()
+        self.group_state(group).and_then(StoredGroup::decode).unwrap_or_default()
     }
 
     /// The names of the groups with members or marked cursors that are greater than `after`, sorted.

@@ -6,7 +6,6 @@ use tokio::time::Instant;
 
 use super::membership::{ask, member_metadata, new_member_id};
 use super::metadata::NO_OPERATIONS;
-use super::offsets::catalog_for;
 use super::patterns::matching_topics;
 use super::topic_ids::{first_log_of, id_of_log};
 use crate::server::admission::Action;
@@ -159,15 +158,25 @@ pub(super) fn visible_part(call: &Call<'_>, mut group: Description) -> Descripti
     group
 }
 
-pub(super) async fn describe(call: &Call<'_>, groups: GroupsToDescribe, out: &mut Writer) {
+/// Serves ConsumerGroupDescribe, on any node, like DescribeGroups. Returns `None` if this node can't confirm its
+/// catalog, which closes the connection.
+pub(super) async fn describe(
+    call: &Call<'_>,
+    groups: GroupsToDescribe,
+    out: &mut Writer,
+) -> Option<()> {
+    let catalog = call.catalog().await.ok()?;
     out.throttle(0).count(groups.names.len());
     for name in groups.names {
         let operations = operations(call, &name, groups.with_operations);
         let described = async {
-            catalog_for(call, &name).await?;
-            let found = call.broker.groups.with(&name, |it| Some(it.as_consumer()?.describe()));
+            call.check_group(&name)?;
+            let found = call.broker.groups.inspect(&name, &catalog, |group| match group {
+                AnyGroup::Classic(_) => None,
+                AnyGroup::Consumer(group) => Some(group.describe()),
+            });
             // This error makes clients describe a classic or empty group with DescribeGroups.
-            found.await?.ok_or_else(|| code::GROUP_ID_NOT_FOUND.unlogged())
+            found.await.ok_or_else(|| code::GROUP_ID_NOT_FOUND.unlogged())
         };
         let described = described.await.map(|group| visible_part(call, group));
         out.outcome(Resource::Group(&name), &described).message(&described).string(&name);
@@ -182,6 +191,7 @@ pub(super) async fn describe(call: &Call<'_>, groups: GroupsToDescribe, out: &mu
         };
         out.i32(operations).end();
     }
+    Some(())
 }
 
 fn write_member(out: &mut Writer, member: DescribedMember) -> &mut Writer {

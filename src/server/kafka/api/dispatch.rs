@@ -58,11 +58,13 @@ pub(in crate::server::kafka) async fn respond(
         Other::ConsumerGroupHeartbeat(group, request) => {
             consumer_groups::heartbeat(call, &group, *request, out).await
         }
-        Other::ConsumerGroupDescribe(groups) => consumer_groups::describe(call, groups, out).await,
+        Other::ConsumerGroupDescribe(groups) => {
+            consumer_groups::describe(call, groups, out).await?
+        }
         Other::OffsetCommit(claim, topics) => offsets::commit(call, &claim, topics, out).await,
-        Other::OffsetFetch(request) => offsets::fetch(call, request, out).await,
+        Other::OffsetFetch(request) => offsets::fetch(call, request, out).await?,
         Other::OffsetDelete(group, topics) => offsets::delete(call, &group, &topics, out).await,
-        Other::DescribeGroups(groups) => group_admin::describe(call, groups, out).await,
+        Other::DescribeGroups(groups) => group_admin::describe(call, groups, out).await?,
         Other::ListGroups(filter) => group_admin::list(call, &filter, out).await,
         Other::DeleteGroups(groups) => group_admin::delete(call, groups, out).await,
         Other::CreateTopics { topics, validate_only } => {

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::consumer_groups::{operations, visible_part};
-use super::offsets::{catalog_for, check_none_pending};
-use crate::log::{CONSUMER, GroupProtocol, OffsetUpdate};
+use super::offsets::check_none_pending;
+use crate::log::{CONSUMER, Catalog, GroupProtocol, OffsetUpdate};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
@@ -21,36 +21,45 @@ use crate::wire::kafka::writer::Writer;
 /// The state of a group without members.
 const EMPTY: &str = "Empty";
 
-pub(super) async fn describe(call: &Call<'_>, groups: GroupsToDescribe, out: &mut Writer) {
+/// Serves DescribeGroups, on any node, because librdkafka's admin client keeps asking a former coordinator. Returns
+/// `None` if this node can't confirm its catalog, which closes the connection.
+pub(super) async fn describe(
+    call: &Call<'_>,
+    groups: GroupsToDescribe,
+    out: &mut Writer,
+) -> Option<()> {
+    let catalog = call.catalog().await.ok()?;
     out.throttle(1).count(groups.names.len());
     for name in groups.names {
         let operations = operations(call, &name, groups.with_operations);
-        let described = async {
-            let catalog = catalog_for(call, &name).await?;
-            let exists = catalog.logs_with_cursor(&name).next().is_some()
-                || catalog.has_pending_cursors(&name)
-                || call.broker.groups.is_recent(&name, &catalog);
-            let converted = call.broker.groups.with(&name, |group| match group {
-                AnyGroup::Classic(group) => {
-                    write_group(out, &name, group, exists);
-                    None
-                }
-                AnyGroup::Consumer(group) => Some(group.describe()),
-            });
-            if let Some(group) = converted.await? {
-                write_converted(out, &name, &visible_part(call, group));
-            }
-            Ok::<_, Failure>(())
-        };
-        if let failed @ Err(_) = described.await {
+        if let failed @ Err(_) = call.check_group(&name) {
             out.outcome(Resource::Group(&name), &failed)
                 .string(&name)
                 .string("")
                 .string("")
                 .string("")
                 .count(0);
+        } else {
+            describe_group(call, &catalog, &name, out).await;
         }
         out.since(3, |out| out.i32(operations)).end();
+    }
+    Some(())
+}
+
+async fn describe_group(call: &Call<'_>, catalog: &Catalog, name: &str, out: &mut Writer) {
+    let exists = catalog.logs_with_cursor(name).next().is_some()
+        || catalog.has_pending_cursors(name)
+        || call.broker.groups.is_recent(name, catalog);
+    let converted = call.broker.groups.inspect(name, catalog, |group| match group {
+        AnyGroup::Classic(group) => {
+            write_group(out, name, group, exists);
+            None
+        }
+        AnyGroup::Consumer(group) => Some(group.describe()),
+    });
+    if let Some(group) = converted.await {
+        write_converted(out, name, &visible_part(call, group));
     }
 }
 

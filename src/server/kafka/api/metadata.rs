@@ -61,9 +61,9 @@ pub(super) async fn describe(
     };
     let mut nodes = Nodes::of(call);
     // A single response without a node makes librdkafka drop its connection to it. But it keeps that node as a group's
-    // coordinator, and a transaction then waits for it for good: https://github.com/confluentinc/librdkafka/issues/5511
-    if call.forgets_brokers && !nodes.failed.is_empty() && catalog.has_transactions() {
-        nodes.include_failed();
+    // coordinator, and then waits for it for good: https://github.com/confluentinc/librdkafka/issues/5511
+    if call.forgets_brokers {
+        nodes.include_unavailable(&catalog);
     }
     let leader = nodes.leader.unwrap_or(-1);
     let partition_error =

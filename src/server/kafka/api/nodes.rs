@@ -1,9 +1,8 @@
 //! The servers as Kafka's clients see them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use crate::log::extend_checksum;
+use crate::log::{Catalog, Release, extend_checksum};
 use crate::server::kafka::call::Call;
 use crate::service::kafka_settings::topic_settings::TopicSettings;
 use crate::wire::kafka::writer::Writer;
@@ -14,9 +13,6 @@ const STANDALONE_ID: i32 = 1;
 /// The cluster id of a standalone server whose catalog has no id of its own.
 const SHARED_CLUSTER_ID: &str = "proglog";
 
-/// How long a node counts as recently failed. By default, librdkafka remembers a coordinator for 15 minutes.
-const RECENT_FAILURE: Duration = Duration::from_secs(20 * 60);
-
 #[derive(Default)]
 pub(super) struct Nodes {
     pub(super) cluster_id: String,
@@ -25,8 +21,10 @@ pub(super) struct Nodes {
     pub(super) ids: BTreeSet<i32>,
     /// The addresses, as `HOST:PORT`, of the available nodes that this client can reach.
     pub(super) addresses: BTreeMap<i32, String>,
-    /// The nodes that have recently failed or stopped.
-    pub(super) failed: BTreeSet<i32>,
+    /// The members that have failed or stopped.
+    unavailable: BTreeSet<i32>,
+    /// Whether a member runs a release whose followers reject OffsetFetch, as all before 0.1.7 do.
+    has_older_member: bool,
     /// The leader's id. `None` if there is no leader, or if it has no address for this client.
     pub(super) leader: Option<i32>,
     pub(super) voters: BTreeSet<i32>,
@@ -44,7 +42,8 @@ impl Nodes {
                 is_standalone: true,
                 ids: [STANDALONE_ID].into(),
                 addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),
-                failed: BTreeSet::new(),
+                unavailable: BTreeSet::new(),
+                has_older_member: false,
                 leader: Some(STANDALONE_ID),
                 voters: [STANDALONE_ID].into(),
                 available_voters: [STANDALONE_ID].into(),
@@ -60,26 +59,29 @@ impl Nodes {
                 broker.addresses.internal
             };
             if !broker.is_available {
-                let silence = broker.silence.unwrap_or_else(|| call.broker.started.elapsed());
-                nodes.failed.extend((silence < RECENT_FAILURE).then_some(id));
+                nodes.unavailable.insert(id);
             } else if let Some(address) = address {
                 nodes.addresses.insert(id, address);
                 nodes.leader = nodes.leader.or(broker.is_leader.then_some(id));
             }
             nodes.ids.insert(id);
+            nodes.has_older_member |= (1..Release::V0_1_7.protocol()).contains(&broker.protocol);
             nodes.voters.extend(broker.is_voter.then_some(id));
             nodes.available_voters.extend((broker.is_voter && broker.is_available).then_some(id));
         }
         nodes
     }
 
-    /// Lets [`Nodes::write_all`] list the nodes that have recently failed, too, but with a follower's address. An admin
-    /// client asks each listed node for its groups. It would wait for a failed one, and get all groups twice from the
-    /// leader.
-    pub(super) fn include_failed(&mut self) {
+    /// Lets [`Nodes::write_all`] list the unavailable members, too, but with a follower's address. An admin client asks
+    /// each listed node for its groups. It would wait for a failed one, and get all groups twice from the leader.
+    pub(super) fn include_unavailable(&mut self, catalog: &Catalog) {
+        // An older follower would crash the admin client that otherwise only stalls. Only transactions are worth that.
+        if self.unavailable.is_empty() || (self.has_older_member && !catalog.has_transactions()) {
+            return;
+        }
         let stand_in = self.addresses.iter().min_by_key(|(id, _)| self.leader == Some(**id));
         let Some(address) = stand_in.map(|(_, address)| address.clone()) else { return };
-        self.addresses.extend(self.failed.iter().map(|id| (*id, address.clone())));
+        self.addresses.extend(self.unavailable.iter().map(|id| (*id, address.clone())));
     }
 
     pub(super) fn quorum(&self) -> usize {

@@ -2,7 +2,6 @@
 //! partition's log. The cursor has the same name as the group.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use crate::log::{
     CONSUMER, Catalog, Cursor, CursorUpdate, LogEntry, LogName, Offset, OffsetUpdate,
@@ -19,13 +18,6 @@ use crate::wire::kafka::writer::Writer;
 
 /// The offset that kafkajs commits to move a group to the start of a partition.
 const EARLIEST: i64 = -2;
-
-/// Returns the catalog, after checking that the caller may use the group and that this server is its coordinator.
-pub(super) async fn catalog_for(call: &Call<'_>, group: &str) -> Result<Arc<Catalog>, Failure> {
-    call.check_group(group)?;
-    call.broker.groups.term().await?;
-    call.catalog().await.map_err(of_coordinator)
-}
 
 /// A cursor's new state. `None` deletes the cursor.
 pub(super) type Update = Option<CursorUpdate>;
@@ -176,40 +168,44 @@ pub(super) fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure
     Ok(Some(update))
 }
 
-/// Serves OffsetFetch. Before version 8, a request has exactly one group.
-pub(super) async fn fetch(call: &Call<'_>, request: OffsetFetch, out: &mut Writer) {
+/// Serves OffsetFetch, on any node. Before version 8, a request has exactly one group.
+///
+/// Returns `None` if this node can't confirm its catalog, which closes the connection. The admin client of librdkafka
+/// keeps asking a former coordinator, and crashes if it gets `NOT_COORDINATOR` or `COORDINATOR_NOT_AVAILABLE`.
+pub(super) async fn fetch(call: &Call<'_>, request: OffsetFetch, out: &mut Writer) -> Option<()> {
+    let catalog = call.catalog().await.ok()?;
     out.throttle(3).since(8, |out| out.count(request.groups.len()));
     for (group, asked) in request.groups {
         out.since(8, |out| out.string(&group));
-        fetch_group(call, (&group, asked), request.requires_stable, out).await;
+        fetch_group(call, &catalog, (&group, asked), request.requires_stable, out);
         out.since(8, Writer::end);
     }
+    Some(())
 }
 
-async fn fetch_group(
+fn fetch_group(
     call: &Call<'_>,
+    catalog: &Catalog,
     (group, asked): (&str, Option<Topics<i32>>),
     requires_stable: bool,
     out: &mut Writer,
 ) {
-    let catalog = catalog_for(call, group).await;
-    let asked = asked.or_else(|| Some(committed(call, catalog.as_ref().ok()?, group)));
+    let allowed = call.check_group(group);
+    let asked = asked.or_else(|| allowed.is_ok().then(|| committed(call, catalog, group)));
     // From version 2 on, a failure of the group is reported once, without partitions.
-    let asked = asked.filter(|_| catalog.is_ok() || out.version < 2);
+    let asked = asked.filter(|_| allowed.is_ok() || out.version < 2);
     let group_resource = Resource::Group(group);
     out.array(merged(asked.unwrap_or_default()), |out, (name, indexes)| {
-        let topic = catalog.as_ref().map_err(Failure::clone).and_then(|catalog| {
+        let topic = allowed.clone().and_then(|()| {
             match call.topic(&name, Action::Consume) {
                 // As in Kafka, a topic that doesn't exist has no offsets, whatever its name is.
                 Err(failure) if failure.code == code::INVALID_TOPIC_EXCEPTION => Ok(None),
-                topic => Ok(Some((catalog, topic?))),
+                topic => topic.map(Some),
             }
         });
         out.string(&name).array(indexes, |out, index| {
             let found = topic.as_ref().map_err(Failure::clone).and_then(|found| match found {
-                Some((catalog, topic)) => {
-                    offset_of(catalog, group, (topic, index), requires_stable)
-                }
+                Some(topic) => offset_of(catalog, group, (topic, index), requires_stable),
                 None => Ok(None),
             });
             let cursor = found.as_ref().ok().copied().flatten();
@@ -219,7 +215,7 @@ async fn fetch_group(
             out.outcome(format_args!("{group_resource}, {}", Resource::Topic(&name)), &found)
         })
     });
-    out.since(2, |out| out.outcome(group_resource, &catalog));
+    out.since(2, |out| out.outcome(group_resource, &allowed));
 }
 
 /// Finds a group's offset in a partition. Consumers retry `UNSTABLE_OFFSET_COMMIT`, so the partition's new owner waits

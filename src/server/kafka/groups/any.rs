@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::consumer::{CommitKind, ConsumerGroup, Heartbeat, HeldTopics};
 use super::partitions::TopicSource;
-use super::state::{Group, Joiner, Reply, Room};
+use super::state::{Group, Joiner, Phase, Reply, Room};
 use crate::log::{CONSUMER, GroupProtocol, StoredGroup};
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::reader::Topics;
@@ -49,6 +49,21 @@ impl<T> AnyGroup<T> {
         } else {
             Group::decode(bytes, now).map(AnyGroup::Classic)
         }
+    }
+
+    /// Decodes a group only to describe it. [`AnyGroup::decode`] is for a new coordinator, which starts a rebalance
+    /// again and computes new targets, and so gives the group another state than it had when it was stored.
+    pub(super) fn decode_as_stored(bytes: &[u8], now: Instant) -> Option<AnyGroup<T>> {
+        let mut decoded = AnyGroup::decode(bytes, now)?;
+        match &mut decoded {
+            AnyGroup::Classic(group) => {
+                if let Phase::PreparingRebalance(deadline) = group.phase {
+                    group.phase = Phase::CompletingRebalance(deadline);
+                }
+            }
+            AnyGroup::Consumer(group) => group.keep_targets(now),
+        }
+        Some(decoded)
     }
 
     pub(in crate::server::kafka) const fn as_consumer(&mut self) -> Option<&mut ConsumerGroup<T>> {

@@ -249,6 +249,23 @@ impl Coordinator {
         })
     }
 
+    /// Calls `look` with a group to describe it, on any node. The coordinator has the group in memory. Other nodes take
+    /// it from their `confirmed` catalog, where a rebalance may appear late.
+    pub(in crate::server::kafka) async fn inspect<T>(
+        self: &Arc<Self>,
+        name: &str,
+        confirmed: &Catalog,
+        look: impl FnOnce(&AnyGroup<Waiter>) -> T,
+    ) -> T {
+        let term = self.term().await;
+        let empty = AnyGroup::after(0);
+        if let Ok(state) = term.and_then(|term| self.state_for(term, name)) {
+            return look(state.groups.get(name).map_or(&empty, |entry| &entry.group));
+        }
+        let decode = |bytes| AnyGroup::decode_as_stored(bytes, Instant::now());
+        look(&confirmed.group_state(name).and_then(decode).unwrap_or(empty))
+    }
+
     /// The bytes by which a group may grow.
     fn room(&self, state: &State, name: &str) -> Room {
         let entry = state.groups.get(name);

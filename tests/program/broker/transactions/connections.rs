@@ -1,4 +1,5 @@
-//! A delayed request never acts on a later transaction, also after a change of the leader.
+//! A delayed request never acts on a later transaction, also after a change of the leader. A producer that hangs before
+//! its offsets loses its connection.
 
 use super::producers::{FENCED, errors_of};
 use super::{ID, visible};
@@ -75,6 +76,57 @@ fn a_zombie_does_not_close_the_connection_of_its_successor() {
     successor.send(TOPIC, 0, &["a"]).expect("stored");
     successor.send_offset(&Member::outside(GROUP), &Commit::new(TOPIC, 0, 1)).expect("pending");
     assert_eq!(successor.try_end(true), Some(Ok(())));
+}
+
+#[test]
+fn only_a_producer_of_librdkafka_whose_offsets_stay_away_is_woken() {
+    let broker = Broker::start();
+    let start = |id| Transactional::start(broker.address(), id);
+    let named = |producer: Transactional, name, version| Transactional {
+        connection: Connection::of_software(broker.address(), name, version),
+        ..producer
+    };
+    let offset = Commit::new(TOPIC, 0, 1);
+    let mut with_offsets = start("with-offsets");
+    with_offsets.send_offset(&Member::outside(GROUP), &offset).expect("pending");
+    let mut spared = vec![
+        named(with_offsets, "librdkafka", "2.16.0"),
+        named(start("old"), "librdkafka", "2.9.1"),
+        named(start("java"), "apache-kafka-java", "4.3.0"),
+    ];
+    spared.iter_mut().for_each(|producer| producer.add_offsets(GROUP).expect("added"));
+
+    // This one is in its next transaction when the time is up. It sends all requests at once, so that none is late.
+    let mut next = named(start("next"), "librdkafka", "2.16.0");
+    let requests = [
+        (api::ADD_OFFSETS_TO_TXN, next.claim().string(GROUP)),
+        (api::END_TXN, next.claim().i8(0)),
+        (api::ADD_PARTITIONS_TO_TXN, next.claim().partition(TOPIC, 0)),
+    ];
+    for (api, body) in &requests {
+        next.connection.send(*api, 0, body);
+    }
+    for _ in requests {
+        next.connection.receive();
+    }
+    spared.push(next);
+
+    // The offsets of another group don't count.
+    let mut hanging = start(ID);
+    hanging.send(TOPIC, 1, &["a"]).expect("stored");
+    hanging.send_offset(&Member::outside("other"), &offset).expect("pending");
+    let mut hanging = named(hanging, "confluent-kafka-python", "2.16.0-rdkafka-2.16.0");
+    hanging.add_offsets(GROUP).expect("added");
+    assert!(hanging.connection.try_receive().is_none());
+
+    // The time of the others was up earlier.
+    for mut producer in spared {
+        assert_eq!(producer.try_end(false), Some(Ok(())), "{}", producer.id);
+    }
+    let mut woken = hanging.reconnected(broker.address());
+    woken.commit_offset(&Member::outside(GROUP), &offset).expect("pending");
+    assert_eq!(woken.commit(), Ok(()));
+    assert_eq!(broker.connect().stable_offset_of(GROUP, TOPIC, 0), Ok(1));
 }
 
 #[test]

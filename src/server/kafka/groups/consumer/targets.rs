@@ -70,6 +70,11 @@ impl<T> ConsumerGroup<T> {
         })
     }
 
+    /// Takes the members' present targets for up to date, without running a plan.
+    pub(in crate::server::kafka::groups) const fn keep_targets(&mut self, now: Instant) {
+        self.planned_at = Some(now);
+    }
+
     /// Adopts the result of a plan. If the group has changed meanwhile, the next plan corrects it.
     pub(in crate::server::kafka::groups) fn set_targets(&mut self, targets: Targets) {
         self.topics = Arc::new(targets.topics);
