@@ -39,7 +39,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,500 for the permissions and the topic settings.
     // Raised from 1,750 for the failed nodes that librdkafka is told of.
     // Raised from 1,800 for the warning about large uncompressed batches.
-    ("kafka.md", 1900),
+    // Raised from 1,900 for what admin clients need after a change of the leader.
+    ("kafka.md", 2050),
     // Raised from 2,600 for the procedures that tests run as printed, each with its warnings.
     // Raised from 3,300 for the flags that the chart passes on.
     ("kubernetes.md", 3350),
@@ -49,8 +50,7 @@ const BUDGETS: &[(&str, usize)] = &[
     ("monitoring.md", 800),
     // Raised from 2,200 for the ways in which a copy fails, and the way back.
     // Raised from 2,500 for the move into a running cluster, and the lag in the summary.
-    // Raised from 2,600 for the size limits that keep more after a move.
-    ("moving.md", 2650),
+    ("moving.md", 2600),
     // Raised from 1,900 for lost segments, the files that a start needs, and the restore that loses nothing.
     // Raised from 2,250 for the warning not to stop a server that has the only copy of a deleted file.
     ("operations.md", 2400),
