@@ -41,6 +41,25 @@ tests:
             exp_annotations: {summary: "a fails 100% of its Produce requests"}
           - exp_labels: {severity: warning, instance: b, method: Fetch}
             exp_annotations: {summary: "b fails 50% of its Fetch requests"}
+  - name: a server that isn't ready raises one alert, however many logs it has
+    interval: 1m
+    input_series:
+      - {series: 'proglog_writable{job="log", instance="a"}', values: '0x5'}
+      - {series: 'proglog_writable{job="log", instance="a", log="orders~0"}', values: '0x5'}
+      - {series: 'proglog_writable{job="log", instance="a", log="orders~1"}', values: '0x5'}
+      - {series: 'proglog_writable{job="log", instance="b"}', values: '1x5'}
+      - {series: 'proglog_writable{job="log", instance="b", log="orders~0"}', values: '0x5'}
+      - {series: 'proglog_writable{job="log", instance="c"}', values: '1x5'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ProglogNotReady
+        exp_alerts:
+          - exp_labels: {severity: critical, job: log, instance: a}
+            exp_annotations:
+              summary: "a rejects appends to 3 of its logs"
+              description: &not_ready "The query `proglog_writable == 0` lists them, and GET /readyz says why. Reads continue."
+          - exp_labels: {severity: critical, job: log, instance: b}
+            exp_annotations: {summary: "b rejects appends to 1 of its logs", description: *not_ready}
   - name: a server that catches up slowly raises no alert
     interval: 15s
     input_series:

@@ -3,12 +3,12 @@ groups:
   - name: proglog
     rules:
       - alert: ProglogNotReady
-        expr: proglog_writable == 0
+        expr: count without (log) (proglog_writable == 0)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} rejects appends{{ with $labels.log }} to {{ . }}{{ end }}"
-          description: "GET /readyz says why. Reads continue."
+          summary: "{{ $labels.instance }} rejects appends to {{ $value }} of its logs"
+          description: "The query `proglog_writable == 0` lists them, and GET /readyz says why. Reads continue."
       - alert: ProglogDown
         expr: up{job=~"proglog(/.*)?"} == 0
         for: 2m
