@@ -106,6 +106,7 @@ fn the_shipped_policy_has_an_operator_and_rules_for_streams() {
     for (who, permission) in [
         ("operator", "* admin"),
         ("operator", "@default metrics"),
+        ("operator", "orders.paid produce"),
         ("operator", "group:team-a-totals consume"),
         ("alice", "transaction:team-a-totals-1 produce"),
         ("alice", "team-a-totals-store-changelog admin"),
