@@ -220,11 +220,11 @@ fn a_restore_that_lacks_records_of_a_log_says_so_in_its_exit_code_and_json() {
 #[ignore = "slow; .ci/run runs it"]
 fn a_restore_and_a_verification_wait_out_an_outage_and_say_so() {
     let server = Server::stopped_with_evicted();
-    for words in ["--dir new restore", "bucket verify"] {
+    for (words, status) in [("--dir new restore", 522), ("bucket verify", 503)] {
         // That is more than the attempts which the S3 library makes by itself.
         let mut failures = 0..8;
         server.s3.set_faults(move |_, name| {
-            (name.ends_with("/root") && failures.next().is_some()).then_some(Fault::Status(503))
+            (name.ends_with("/root") && failures.next().is_some()).then_some(Fault::Status(status))
         });
         let run = server.run(&format!("{words} {}", server.url));
         assert!(run.stderr.contains("is retried in"), "{}", run.stderr);
