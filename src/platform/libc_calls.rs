@@ -6,6 +6,9 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
+use std::sync::LazyLock;
+
+use rustix::thread::{SecureComputingMode, secure_computing_mode};
 
 /// The flags that wait must never be added. A call with them reports a failed writeback, and the next `fsync` of the
 /// file then succeeds although bytes were lost.
@@ -31,11 +34,23 @@ pub(in crate::platform) fn start_writeback(file: &File, range: Range<u64>) -> io
     }
 }
 
+/// Whether a seccomp filter may restrict the calls of this process. A process can't ask which calls its filter allows,
+/// and systemd's filters kill it for any other. So it then makes none outside systemd's group `@system-service`.
+fn may_be_filtered() -> bool {
+    static MAY_BE_FILTERED: LazyLock<bool> =
+        LazyLock::new(|| !matches!(secure_computing_mode(), Ok(SecureComputingMode::Disabled)));
+    *MAY_BE_FILTERED
+}
+
 pub(in crate::platform) fn is_cached(file: &File, range: Range<u64>) -> io::Result<bool> {
     const SYS_CACHESTAT: c_long = 451;
 
     // Other architectures may have another number.
     if !cfg!(any(target_arch = "x86_64", target_arch = "aarch64")) {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    // The call isn't in `@system-service`.
+    if may_be_filtered() {
         return Err(io::ErrorKind::Unsupported.into());
     }
     // The length 0 would stand for the rest of the file.
