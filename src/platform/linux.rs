@@ -84,6 +84,10 @@ pub(super) fn is_overwritten_in_place(file: &File) -> bool {
     fstatfs(file).is_ok_and(|fs| [EXT, TMPFS].contains(&(fs.f_type as u32)))
 }
 
+pub(super) fn keeps_unused_blocks(file: &File) -> bool {
+    fstatfs(file).is_ok_and(|fs| fs.f_type as u32 == BTRFS)
+}
+
 pub(super) fn futex_wait(word: &AtomicU32, expected: u32) -> io::Result<()> {
     // The caller checks the word again, however the call ends.
     let _ = futex::wait(word, futex::Flags::PRIVATE, expected, None);

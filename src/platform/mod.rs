@@ -92,6 +92,9 @@ switched! {
     /// Whether the file system is known to overwrite blocks in place.
     fn is_overwritten_in_place(file: &File) -> bool;
 
+    /// Whether the file system is known to free an extent only as a whole, as Btrfs does.
+    fn keeps_unused_blocks(file: &File) -> bool;
+
     /// Blocks while the word is `expected`, and may return early. Fails with `Unsupported` if there is no futex.
     fn futex_wait(word: &AtomicU32, expected: u32) -> io::Result<()>;
 

@@ -82,6 +82,10 @@ pub(super) fn is_overwritten_in_place(_: &File) -> bool {
     false
 }
 
+pub(super) fn keeps_unused_blocks(_: &File) -> bool {
+    false
+}
+
 /// The caller uses a condition variable instead.
 pub(super) fn futex_wait(_: &AtomicU32, _: u32) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())

@@ -76,6 +76,7 @@ struct State {
     ignores_syncs: bool,
     /// Blocks are never overwritten in place, as on btrfs.
     copies_on_write: bool,
+    keeps_unused_blocks: bool,
     nodes: Vec<Node>,
     /// The numbers of files by path; `DIRECTORY` for a directory.
     names: BTreeMap<PathBuf, usize>,
@@ -152,6 +153,12 @@ impl Disk {
     pub(crate) fn copying_on_write(self) -> Disk {
         self.state().copies_on_write = true;
         self
+    }
+
+    /// Copies on write, and says that it wouldn't free preallocated blocks.
+    pub(crate) fn like_btrfs(self) -> Disk {
+        self.state().keeps_unused_blocks = true;
+        self.copying_on_write()
     }
 
     /// Adds the files of an existing directory.
@@ -525,6 +532,10 @@ impl StorageFile for DiskFile {
 
     fn is_overwritten_in_place(&self) -> bool {
         !self.disk.state().copies_on_write
+    }
+
+    fn keeps_unused_blocks(&self) -> bool {
+        self.disk.state().keeps_unused_blocks
     }
 
     fn map(&self, position: u64, n_bytes: usize, access: Access) -> io::Result<Mapping> {

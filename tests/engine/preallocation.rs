@@ -63,6 +63,25 @@ fn a_quiet_log_takes_few_blocks_however_long_it_is() {
 }
 
 #[test]
+fn nothing_is_preallocated_on_btrfs() {
+    for call in [Call::Reserve, Call::ReserveAhead] {
+        let dir = LogDir::quick();
+        let disk = Disk::default().like_btrfs();
+        disk.fail_next(call, ENOSPC);
+        let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), LogConfig::default());
+        let log = log.expect("a new log");
+        for n_bytes in [5; 10].into_iter().chain([512 << 10; 4]) {
+            append(&log, &[&vec![7; n_bytes]]).expect("an append");
+            assert_eq!(n_zeros(&log, &dir), 0);
+        }
+        append(&log, MANY).expect("an append");
+        assert!(disk.is_to_fail(), "{call:?} was called");
+        drop(log);
+        assert_eq!(verify(&dir.path()).verdict(), Verdict::Sound);
+    }
+}
+
+#[test]
 fn a_busy_log_begins_its_next_segment_with_all_zeros() {
     let dir = LogDir::quick();
     let config = LogConfig { segment_bytes: 512 << 10, ..LogConfig::default() };

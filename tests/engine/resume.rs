@@ -55,11 +55,15 @@ fn assert_holds(log: &Log, acknowledged: &[Vec<u8>], what: &str) {
 
 /// Fills the disk at call number `at` and frees space again after the first rejected append. Returns `false` if the
 /// program ended before that call.
-fn fill_up_and_go_on(at: u64, sync: SyncPolicy, copies_on_write: bool) -> bool {
-    let what = format!("full at call {at}, {sync:?}, copies on write: {copies_on_write}");
+fn fill_up_and_go_on(at: u64, sync: SyncPolicy, file_system: &str) -> bool {
+    let what = format!("full at call {at}, {sync:?}, as on {file_system}");
     let dir = LogDir::quick();
     let disk = Disk::with_fault(at, Fault::Full);
-    let disk = if copies_on_write { disk.copying_on_write() } else { disk };
+    let disk = match file_system {
+        "ZFS" => disk.copying_on_write(),
+        "Btrfs" => disk.like_btrfs(),
+        _ => disk,
+    };
     let Ok(log) = open(&disk, &dir, sync) else { return true };
     let mut acknowledged = Vec::new();
     match fill(&log, &mut acknowledged) {
@@ -100,9 +104,9 @@ fn assert_is_intact(dir: &Path, acknowledged: &[Vec<u8>], what: &str) {
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_disk_that_was_full_is_written_on_without_a_new_open() {
-    for copies_on_write in [false, true] {
+    for file_system in ["ext4", "ZFS", "Btrfs"] {
         for sync in [SyncPolicy::Always, SyncPolicy::Never] {
-            let goes_on = |at: &u64| fill_up_and_go_on(*at, sync, copies_on_write);
+            let goes_on = |at: &u64| fill_up_and_go_on(*at, sync, file_system);
             let n_tried = (0..).take_while(goes_on).count();
             assert!(n_tried > 30, "only {n_tried} calls were tried");
         }

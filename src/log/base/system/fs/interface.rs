@@ -279,6 +279,11 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     fn is_overwritten_in_place(&self) -> bool {
         false
     }
+    /// Whether preallocated blocks stay taken after the file is truncated, as on Btrfs. A log
+    /// preallocates nothing in such a file.
+    fn keeps_unused_blocks(&self) -> bool {
+        false
+    }
     /// Maps `n_bytes` of the file, starting at `position`. The mapping may reach past the end of
     /// the file, but only reserved parts may be accessed.
     ///

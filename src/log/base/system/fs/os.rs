@@ -81,7 +81,11 @@ impl FileSystem for OsFileSystem {
         if access != Access::Read {
             write_behind::prepare();
         }
-        Ok(Arc::new(OsFile { file: Arc::new(file.into()), keeps_access_time: OnceLock::new() }))
+        Ok(Arc::new(OsFile {
+            file: Arc::new(file.into()),
+            keeps_access_time: OnceLock::new(),
+            keeps_unused_blocks: OnceLock::new(),
+        }))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
@@ -162,6 +166,7 @@ struct OsFile {
     file: Arc<File>,
     /// Set by the first read from memory.
     keeps_access_time: OnceLock<bool>,
+    keeps_unused_blocks: OnceLock<bool>,
 }
 
 impl StorageFile for OsFile {
@@ -232,6 +237,10 @@ impl StorageFile for OsFile {
 
     fn is_overwritten_in_place(&self) -> bool {
         platform::is_overwritten_in_place(&self.file)
+    }
+
+    fn keeps_unused_blocks(&self) -> bool {
+        *self.keeps_unused_blocks.get_or_init(|| platform::keeps_unused_blocks(&self.file))
     }
 
     fn map(&self, position: u64, n_bytes: usize, access: Access) -> io::Result<Mapping> {

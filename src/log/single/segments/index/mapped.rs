@@ -112,6 +112,10 @@ impl MappedIndex {
             target += PAGE_BYTES;
         }
         target += u64::from(synced);
+        if self.file.keeps_unused_blocks() {
+            // The file gets a hole instead. Such a file system copies on write, so entries are written with `pwrite`.
+            return self.file.set_len(target.max(self.file.len()?)).map(|()| target);
+        }
         if let Err(error) = fs::reserve(&*self.file, reserved, target) {
             // On a full disk the file may have grown by a part, to a length that says "closed".
             let _ = self.file.set_len(reserved);

@@ -93,6 +93,9 @@ impl Preallocation {
         if n_before < MIN_RESERVING_BYTES || needed <= self.reserved || needed > end {
             return;
         }
+        if store.keeps_unused_blocks() {
+            return;
+        }
         let spare_bytes = store.available_bytes().unwrap_or(u64::MAX) / FREE_SPACE_DIVISOR;
         let to = (needed + n_before.min(self.max_reserved_bytes).min(spare_bytes)).min(end);
         self.reserved = to;
@@ -135,7 +138,7 @@ impl Preallocation {
             && n_just_written < MAX_ZEROED_WRITE_BYTES
             && self.zeroed < position + n_just_written
             && position + n_just_written <= end;
-        if !is_worthwhile {
+        if !is_worthwhile || store.keeps_unused_blocks() {
             return;
         }
         let n_bytes =
