@@ -11,7 +11,7 @@ mod repairs;
 mod scrub_state;
 mod waits;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 pub(crate) use self::finding::Finding;
@@ -19,6 +19,7 @@ pub(crate) use self::scrub_state::{Position, ScrubState};
 pub(crate) use self::waits::{DiskWaits, RequestWait, Wait, Waits};
 use crate::locks::Mutex;
 use crate::log::{FileFault, LogName, UnsafeRemoval};
+use crate::security::tls::ServerTls;
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
 use crate::wire::extended::{DamagedFile, ServerHealth};
 
@@ -39,6 +40,9 @@ pub(crate) struct Vitals {
     pub(crate) waits: Arc<Waits>,
     pub(crate) scrub: Option<Arc<ScrubState>>,
     pub(crate) safeguards: Safeguards,
+    /// The certificates for clients and for peers.
+    pub(crate) tls: Option<Arc<ServerTls>>,
+    pub(crate) peer_tls: OnceLock<Arc<ServerTls>>,
     /// Why peers would reject this node's certificate.
     pub(crate) certificate_problem: Mutex<Option<String>>,
 }
@@ -78,6 +82,8 @@ impl Vitals {
             has_logins,
             has_acl,
             n_repaired_segments: scrub.repairs.n_repaired(),
+            tls_cert_expiry_seconds: self.tls.as_ref().map(|tls| tls.not_after()),
+            peer_tls_cert_expiry_seconds: self.peer_tls.get().map(|tls| tls.not_after()),
         })
     }
 

@@ -24,9 +24,9 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 /// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
 /// `ProduceBatchResponse.duplicate` and `n_expired`, the fields of `GetLogResponse` from `log_id` on,
 /// `ConsumeBatchRequest.filter`, `ConsumeBatchResponse.next_offset`, `Filter.inverted_grep`, `Cursor.group`,
-/// `GroupMember.protocol`, `ServerHealth.n_repaired_segments`, `GetHealthResponse.restores` and `problems`, the fields
-/// of `LogSummary` from `saved_bytes` on and those of `LogSettings` from `compact` on are missing here;
-/// [`crate::client::Client`] uses them.
+/// `GroupMember.protocol`, `GetHealthResponse.restores` and `problems`, and the fields of `ServerHealth` from
+/// `n_repaired_segments` on, of `LogSummary` from `saved_bytes` on and of `LogSettings` from `compact` on are missing
+/// here; [`crate::client::Client`] uses them.
 /// Released services get no new methods either, so `Logs.TruncateLog` and those for topics, groups and transactions
 /// are missing, too.
 #[allow(

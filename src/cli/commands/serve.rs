@@ -178,7 +178,7 @@ async fn serve(
     watch(&metrics, &config.protection);
     let progress = ProgressNote::default();
     let scrub = Arc::new(ScrubState::load(&context.dir, args.scrub.interval(), node.is_some()));
-    let vitals = watch_vitals(args, &scrub, &metrics);
+    let vitals = watch_vitals(args, &config.protection, &scrub, &metrics);
     let logs = LogRegistry::starting(progress.clone(), node.is_some());
     let logs = Arc::new(logs.with_vitals(Arc::clone(&vitals)));
     let server = |config| {
@@ -260,13 +260,21 @@ impl Tasks {
 }
 
 /// Begins to measure the server's own health, and exports it.
-fn watch_vitals(args: &ServeArgs, scrub: &Arc<ScrubState>, metrics: &Metrics) -> Arc<Vitals> {
+fn watch_vitals(
+    args: &ServeArgs,
+    protection: &Protection,
+    scrub: &Arc<ScrubState>,
+    metrics: &Metrics,
+) -> Arc<Vitals> {
     if !args.scrub.no_repair {
         scrub.repairs.turn_on();
     }
-    let safeguards = args.security.safeguards();
-    let vitals =
-        Arc::new(Vitals { scrub: Some(Arc::clone(scrub)), safeguards, ..Vitals::default() });
+    let vitals = Arc::new(Vitals {
+        scrub: Some(Arc::clone(scrub)),
+        safeguards: args.security.safeguards(),
+        tls: protection.tls.clone(),
+        ..Vitals::default()
+    });
     tokio::spawn(Arc::clone(&vitals.waits).probe_runtime());
     tokio::spawn(Arc::clone(&vitals.waits).log_problems());
     Arc::clone(&vitals).export(metrics);

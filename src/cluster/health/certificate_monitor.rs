@@ -18,6 +18,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 /// Checks the certificate at once, and returns the task that keeps doing so.
 pub(crate) fn watch(state: &NodeState, tls: PeerTls) -> impl Future<Output = ()> + use<> {
     let vitals = Arc::clone(&state.vitals);
+    vitals.peer_tls.get_or_init(|| Arc::clone(&tls.server));
     let address = state.config.peer_address.clone();
     check(&tls, &address, &vitals);
     reload_every(RELOAD_INTERVAL, move || {

@@ -114,7 +114,7 @@ impl FileSource for ClientTlsOptions {
         let mut config = match self.identity.as_ref().zip(contents.identity.as_ref()) {
             Some((files, identity)) => {
                 let (chain, key) = files.parse(identity)?;
-                Validity::of(&chain[0], &files.cert)?.warn_unless_now(&files.cert);
+                Validity::of_chain(&chain, &files.cert)?.warn_unless_now(&files.cert);
                 let built = builder.with_client_auth_cert(chain, key);
                 built.map_err(|error| files.map_error(&error))?
             }

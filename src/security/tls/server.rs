@@ -63,7 +63,7 @@ impl ServerTls {
         reload_every(period, move || self.reload_if_changed()).await;
     }
 
-    /// Returns the last second in which the server's certificate is valid, in Unix time.
+    /// Returns the last second in which the server's certificate and its intermediates are all valid, in Unix time.
     #[must_use]
     pub fn not_after(&self) -> i64 {
         self.current.get().not_after
@@ -117,7 +117,7 @@ impl FileSource for TlsFiles {
 
     fn build(&self, contents: &ServerFileContents) -> Result<ServerSetup, TlsError> {
         let (chain, key) = self.identity.parse(&contents.identity)?;
-        let validity = Validity::of(&chain[0], &self.identity.cert)?;
+        let validity = Validity::of_chain(&chain, &self.identity.cert)?;
         let provider = provider();
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&VERSIONS)

@@ -1,4 +1,4 @@
-//! The period in which a certificate is valid, and a warning if that isn't now.
+//! The period in which a chain of certificates is valid, and a warning if that isn't now.
 
 use std::fmt;
 use std::path::Path;
@@ -18,7 +18,21 @@ pub(super) struct Validity {
 }
 
 impl Validity {
-    pub(super) fn of(certificate: &CertificateDer<'_>, path: &Path) -> Result<Validity, TlsError> {
+    /// The period in which all certificates of a chain are valid. The chain begins with its leaf.
+    pub(super) fn of_chain(
+        chain: &[CertificateDer<'_>],
+        path: &Path,
+    ) -> Result<Validity, TlsError> {
+        let mut validity = Validity::of(&chain[0], path)?;
+        // A peer may not need an intermediate certificate that can't be parsed, so that is no error.
+        for other in chain[1..].iter().filter_map(|other| Validity::of(other, path).ok()) {
+            validity.not_before = validity.not_before.max(other.not_before);
+            validity.not_after = validity.not_after.min(other.not_after);
+        }
+        Ok(validity)
+    }
+
+    fn of(certificate: &CertificateDer<'_>, path: &Path) -> Result<Validity, TlsError> {
         let (_, parsed) = parse_x509_certificate(certificate).map_err(|error| {
             TlsError::BadCertificate { path: path.to_owned(), reason: error.to_string() }
         })?;
@@ -33,7 +47,7 @@ impl Validity {
     /// that doesn't start helps nobody.
     pub(super) fn warn_unless_now(self, path: &Path) {
         if let Some(warning) = self.warning(now()) {
-            tracing::warn!("the certificate in {} {warning}", path.display());
+            tracing::warn!("a certificate in {} {warning}", path.display());
         }
     }
 

@@ -152,7 +152,7 @@ impl Metrics {
     ) {
         self.collect(CertificateCollector {
             name: "proglog_tls_cert_expiry_seconds",
-            help: "When the server's certificate expires, in seconds since 1970; absent without TLS",
+            help: "The earliest expiry in the server's certificate chain, in seconds since 1970; absent without TLS",
             expires: Box::new(expires),
         });
     }
@@ -165,7 +165,8 @@ impl Metrics {
     ) {
         self.collect(CertificateCollector {
             name: "proglog_peer_tls_cert_expiry_seconds",
-            help: "When the node's peer certificate expires, in seconds since 1970; absent without `--peer-tls-cert`",
+            help: "The earliest expiry in the node's certificate chain for peers, in seconds since 1970; absent \
+                   without `--peer-tls-cert`",
             expires: Box::new(expires),
         });
     }

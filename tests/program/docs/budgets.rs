@@ -64,7 +64,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("retries.md", 900),
     // Raised from 1,700 for JSON's escapes, and the warnings about bytes that can be read in two ways.
     ("search.md", 1850),
-    ("security.md", 2200),
+    // Raised from 2,200 for the expiry of a chain, and an identity provider's keys.
+    ("security.md", 2480),
     ("test-against.md", 800),
     ("timestamps.md", 350),
     ("topics.md", 2400),

@@ -11,7 +11,7 @@
 //! - `replaced_stores`: a store that is deleted or replaced while its server runs
 //! - `scrub`: damage that no client reads, and what a restart remembers of it
 //! - `server_files`: damage in the WAL, the catalog and the other files that the next start needs
-//! - `status`: waiting clients, a bad peer certificate, and a node without the safeguards of the others
+//! - `status`: waiting clients, a bad or expiring peer certificate, and a node without the safeguards of the others
 //! - `stopped_nodes`: segments that were damaged while their node was stopped
 
 #[cfg(target_env = "gnu")]

@@ -1,12 +1,15 @@
 //! What the status says about nodes that are ready and take part in Raft, but aren't well.
 
 use std::fs;
+use std::time::Duration;
 
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustix::process::Signal;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::support::{json, single_node, start};
+use super::support::{json, metric, single_node, start};
+use crate::callers::{now_s, write};
 use crate::nodes::until;
 use crate::servers::{Servers, proglog};
 
@@ -30,7 +33,7 @@ async fn clients_that_wait_for_30_seconds_are_a_problem() {
     }
     wait_until_well(&servers).await;
     // Asking all the time would take a core for half a minute.
-    tokio::time::sleep(std::time::Duration::from_secs(29)).await;
+    tokio::time::sleep(Duration::from_secs(29)).await;
     let said = servers.wait_for_problem(0, "it has kept clients waiting").await;
     assert!(said.contains("--max-connections"), "{said}");
     drop(readers);
@@ -72,6 +75,41 @@ async fn a_peer_certificate_that_peers_would_reject_is_a_problem_until_it_is_rep
     until("it is reloaded", async || servers.said(0).contains("is valid again").then_some(()))
         .await;
     wait_until_well(&servers).await;
+}
+
+#[tokio::test]
+async fn an_intermediate_certificate_that_expires_first_is_announced_and_is_no_problem() {
+    let mut servers = single_node(&[]).await;
+    let host = servers.peers[0].split(':').next().expect("a host").to_owned();
+    let key = || KeyPair::generate().expect("a key");
+    let ca = |name: &str| {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params
+    };
+    let root = CertifiedIssuer::self_signed(ca("root"), key()).expect("a CA");
+    let expiry = now_s() + 20 * 86_400;
+    let mut params = ca("intermediate");
+    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(expiry);
+    let intermediate = CertifiedIssuer::signed_by(params, key(), &root).expect("a CA");
+    let leaf_key = key();
+    let leaf = CertificateParams::new([host]).expect("a name").signed_by(&leaf_key, &intermediate);
+    let chain = [leaf.expect("a certificate").pem(), intermediate.pem()].concat();
+
+    let dir = tempfile::tempdir().expect("a directory");
+    for (name, text) in [("ca", root.pem()), ("cert", chain), ("key", leaf_key.serialize_pem())] {
+        let path = write(&dir.path().join(name), &text);
+        servers.flags[0].push(format!("--peer-tls-{name}={}", path.display()));
+    }
+    start(&mut servers, 0).await;
+    let said = wait_until_well(&servers).await;
+    assert!(
+        said.contains("note: a certificate in the --peer-tls-cert of a expires at 2"),
+        "{said}"
+    );
+    let shown = metric(&servers, 0, "proglog_peer_tls_cert_expiry_seconds").await;
+    assert_eq!(shown, Some(expiry as f64));
 }
 
 #[tokio::test]

@@ -153,13 +153,13 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          summary: "The certificate chain of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
       - alert: ProglogPeerCertificateExpires
         expr: proglog_peer_tls_cert_expiry_seconds - time() < 14 * 86400
         for: 1h
         labels: {severity: critical}
         annotations:
-          summary: "The peer certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          summary: "The peer certificate chain of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Without it the nodes can't talk to each other, and appends stop. New files are loaded within 10 s."
       - alert: ProglogPeerCertificateRejected
         expr: proglog_peer_tls_cert_rejected == 1

@@ -1,10 +1,16 @@
-//! What the nodes report about their scrubs, repairs and safeguards. A node before version 0.1.5 reports nothing.
+//! What the nodes report about their scrubs, repairs, certificates and safeguards. A node before version 0.1.5 reports
+//! nothing.
+
+use jiff::Timestamp;
 
 use crate::cli::reporting::topic_notes::describe_restore;
 use crate::service::{ClusterInfo, ServerInfo};
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::now_us;
 use crate::wire::extended::{GetHealthResponse, ServerHealth};
+
+/// How long before its expiry a certificate gets a note. cert-manager and Let's Encrypt usually renew 30 days before.
+const EXPIRY_NOTICE_SECONDS: i64 = 28 * 86_400;
 
 #[derive(Debug, Default)]
 pub(super) struct Reports(pub(super) GetHealthResponse);
@@ -37,7 +43,28 @@ impl Reports {
     pub(super) fn notes(&self, cluster: &ClusterInfo) -> Vec<String> {
         let repairs = cluster.servers.iter().filter_map(|server| self.note_of_repairs(server));
         let restores = self.0.restores.iter().map(describe_restore);
-        repairs.chain(self.notes_of_safeguards(cluster)).chain(restores).collect()
+        let expiries = cluster.servers.iter().flat_map(|server| self.notes_of_expiry(server));
+        repairs.chain(expiries).chain(self.notes_of_safeguards(cluster)).chain(restores).collect()
+    }
+
+    fn notes_of_expiry(&self, server: &ServerInfo) -> Vec<String> {
+        let Some(report) = self.of(server) else { return Vec::new() };
+        let now = Timestamp::now().as_second();
+        let note = |flag: &str, expiry_seconds: Option<i64>| {
+            let expiry = Timestamp::from_second(expiry_seconds?).ok()?;
+            let expires = match expiry.as_second() - now {
+                ..0 => "expired",
+                0..EXPIRY_NOTICE_SECONDS => "expires",
+                _ => return None,
+            };
+            Some(format!(
+                "a certificate in the {flag} of {} {expires} at {expiry}: renew it, and check the intermediate certificates, too",
+                server.name
+            ))
+        };
+        let for_clients = note("--tls-cert", report.tls_cert_expiry_seconds);
+        let for_peers = note("--peer-tls-cert", report.peer_tls_cert_expiry_seconds);
+        for_clients.into_iter().chain(for_peers).collect()
     }
 
     fn note_of_repairs(&self, server: &ServerInfo) -> Option<String> {
