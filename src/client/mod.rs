@@ -48,6 +48,7 @@ mod dialer;
 mod error;
 mod frames;
 mod groups;
+mod http;
 pub(crate) mod kafka;
 mod logs;
 mod mixed_clusters;

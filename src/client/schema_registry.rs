@@ -1,19 +1,13 @@
 //! A client of a schema registry with Confluent's HTTP API, which only fetches schemas.
 //!
-//! Each request has a connection of its own, since a reader needs few schemas, at long intervals. As in
-//! Confluent's clients, a request is repeated after a network error, a timeout, a rate limit or a server's error.
+//! As in Confluent's clients, a request is repeated after a network error, a timeout, a rate limit or a server's error.
 
-use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, LengthLimitError, Limited};
-use hyper::client::conn::http1::handshake;
-use hyper::header::{ACCEPT, AUTHORIZATION, HOST, RETRY_AFTER};
+use hyper::header::{ACCEPT, AUTHORIZATION, RETRY_AFTER};
 use hyper::{Request, StatusCode, Uri};
-use hyper_util::rt::TokioIo;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -21,13 +15,11 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::RetryConfig;
 use super::address::is_loopback;
 use super::backoff::Backoff;
-use super::error::innermost;
+use super::http::{HttpError, HttpServer, load_cas, read_body};
 use super::token::Token;
 use crate::decoding::{Definition, MAX_SCHEMA_BYTES, SchemaId, split_context};
-use crate::net::{self, DialError, Transport};
-use crate::security::tls::{self, Alpn, ClientTls, ClientTlsOptions, ConnectError, TlsConnector};
+use crate::net;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long after its first failure a request is repeated by default, and the pauses between its attempts.
@@ -58,6 +50,12 @@ pub(crate) enum RegistryError {
     Unexpected { path: String, status: StatusCode },
 }
 
+impl From<HttpError> for RegistryError {
+    fn from(HttpError { cause, is_transient }: HttpError) -> RegistryError {
+        RegistryError::Unreachable { cause, is_transient }
+    }
+}
+
 impl RegistryError {
     /// The least time until the next attempt; `None` if another attempt wouldn't help.
     const fn retry_after(&self) -> Option<Duration> {
@@ -70,13 +68,9 @@ impl RegistryError {
 }
 
 pub(crate) struct SchemaRegistry {
-    /// As in the header `Host`.
-    authority: String,
-    host: String,
-    port: u16,
+    server: HttpServer,
     /// The path of the URL, without a slash at its end.
     prefix: String,
-    tls: Option<TlsConnector>,
     login: Option<Token>,
     retry_for: Duration,
 }
@@ -110,7 +104,7 @@ impl SchemaRegistry {
             return Err("a URL can't have a login: use --schema-registry-user".to_owned());
         }
         let tls = match url.scheme_str() {
-            Some("https") => Some(connector(ca)?),
+            Some("https") => Some(load_cas(ca, "--schema-registry-ca")?),
             Some("http") if ca.is_some() => return Err("a CA needs a URL with https".to_owned()),
             Some("http") if login.is_some() && !is_loopback(authority.host()) => {
                 return Err("a password is sent only with https, or to this machine".to_owned());
@@ -119,18 +113,15 @@ impl SchemaRegistry {
             _ => return Err(FORM.to_owned()),
         };
         Ok(SchemaRegistry {
-            authority: authority.to_string(),
-            host: authority.host().to_owned(),
-            port: authority.port_u16().unwrap_or(if tls.is_some() { 443 } else { 80 }),
+            server: HttpServer { authority: authority.clone(), tls },
             prefix: url.path().trim_end_matches('/').to_owned(),
-            tls,
             login,
             retry_for: retry_for.unwrap_or(RETRY_FOR),
         })
     }
 
     pub(crate) fn authority(&self) -> &str {
-        &self.authority
+        self.server.authority.as_str()
     }
 
     /// `None` if the registry has no such schema. It looks for a number in the context that has `subject`.
@@ -247,7 +238,10 @@ impl SchemaRegistry {
             let error = match timeout(RESPONSE_TIMEOUT, self.get(path)).await {
                 Ok(Ok(response)) => return Ok(response),
                 Ok(Err(error)) => error,
-                Err(_) => not_reached(net::no_response(RESPONSE_TIMEOUT), true),
+                Err(_) => RegistryError::Unreachable {
+                    cause: net::no_response(RESPONSE_TIMEOUT),
+                    is_transient: true,
+                },
             };
             let started = *first_failure.get_or_insert_with(Instant::now);
             let earliest = error.retry_after().and_then(|pause| Instant::now().checked_add(pause));
@@ -256,7 +250,8 @@ impl SchemaRegistry {
                 return Err(error);
             };
             if !has_warned {
-                let SchemaRegistry { authority, retry_for, .. } = self;
+                let authority = self.authority();
+                let retry_for = self.retry_for;
                 tracing::warn!(
                     "the schema registry at {authority} {error}; retrying for up to {retry_for:?}"
                 );
@@ -267,20 +262,12 @@ impl SchemaRegistry {
     }
 
     async fn get(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
-        let broken = |error: hyper::Error| not_reached(innermost(&error), !error.is_parse());
-        let stream = TokioIo::new(self.connect().await?);
-        let (mut requests, connection) = handshake(stream).await.map_err(broken)?;
-        // The task ends when `requests` is dropped, and its errors are those of the request.
-        tokio::spawn(connection);
         let mut request = Request::get(path)
-            .header(HOST, &self.authority)
             .header(ACCEPT, "application/vnd.schemaregistry.v1+json, application/json");
         if let Some(login) = &self.login {
             request = request.header(AUTHORIZATION, login.current().as_bytes());
         }
-        let request = request.body(Empty::<Bytes>::new());
-        let request = request.map_err(|error| not_reached(error.to_string(), false))?;
-        let response = requests.send_request(request).await.map_err(broken)?;
+        let response = self.server.send(request).await?;
         let status = response.status();
         if matches!(status.as_u16(), 408 | 429 | 500 | 502..=504) {
             let header = response.headers().get(RETRY_AFTER);
@@ -288,44 +275,6 @@ impl SchemaRegistry {
             let retry_after = Duration::from_secs(seconds.unwrap_or(0));
             return Err(RegistryError::Unavailable { status, retry_after });
         }
-        match Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await {
-            Ok(body) => Ok((status, body.to_bytes())),
-            Err(error) => Err(not_reached(innermost(&*error), !error.is::<LengthLimitError>())),
-        }
+        Ok((status, read_body(response.into_body(), MAX_RESPONSE_BYTES).await?))
     }
-
-    async fn connect(&self) -> Result<Box<dyn Transport>, RegistryError> {
-        let attempt = |address| async move {
-            let late =
-                |_| ConnectError::Unreached(io::Error::other(net::no_response(CONNECT_TIMEOUT)));
-            let opening = tls::open(address, &self.host, self.tls.as_ref());
-            timeout(CONNECT_TIMEOUT, opening).await.map_err(late)?
-        };
-        net::connect(&self.host, self.port, attempt).await.map_err(|error| {
-            let is_rejected =
-                matches!(&error, DialError::Addresses(all) if all.iter().any(|(_, it)| is_rejection(it)));
-            not_reached(error.describe(&self.host, self.port), !is_rejected)
-        })
-    }
-}
-
-const fn not_reached(cause: String, is_transient: bool) -> RegistryError {
-    RegistryError::Unreachable { cause, is_transient }
-}
-
-/// Whether TLS has failed because of a certificate or the protocol, and not because the connection has broken.
-fn is_rejection(error: &ConnectError) -> bool {
-    match error {
-        ConnectError::Failed(error) => error.kind() == io::ErrorKind::InvalidData,
-        ConnectError::NoAddress(_) | ConnectError::BadServerName(_) => true,
-        ConnectError::TimedOut(_) | ConnectError::Unreached(_) => false,
-    }
-}
-
-fn connector(ca: Option<PathBuf>) -> Result<TlsConnector, String> {
-    let ca = ca.or_else(tls::system_ca_bundle);
-    let ca = ca.ok_or("the system has no CA bundle: name one with --schema-registry-ca")?;
-    let loaded = ClientTls::load(ClientTlsOptions { ca, identity: None, server_name: None });
-    let loaded = Arc::new(loaded.map_err(|error| error.to_string())?);
-    Ok(loaded.connector(CONNECT_TIMEOUT).speaking(Alpn::Http1))
 }
