@@ -49,6 +49,7 @@ mod error;
 mod frames;
 mod groups;
 mod http;
+pub(crate) mod identity_provider;
 pub(crate) mod kafka;
 mod logs;
 mod mixed_clusters;

@@ -1,6 +1,7 @@
 //! The guard: authenticates and authorizes each request.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -11,7 +12,7 @@ use super::acl::{AccessList, Action};
 use super::login::Passwords;
 use super::reload::Reload;
 use super::subject::{ANONYMOUS, BadSubject, Subject, check_subject};
-use super::token::{TokenError, Verifier};
+use super::token::{ProviderKeys, TokenError, Verifier};
 use super::users::{LoginError, Session, Users};
 use super::warning_limit::WarningLimit;
 
@@ -138,6 +139,19 @@ impl Guard {
 
     pub(crate) const fn passwords(&self) -> Passwords<'_> {
         Passwords { users: self.users.as_ref(), has_token_keys: self.verifier.is_some() }
+    }
+
+    /// The identity providers whose keys verify tokens.
+    pub(crate) fn providers(&self) -> &[Arc<ProviderKeys>] {
+        self.verifier.as_ref().map(Verifier::providers).unwrap_or_default()
+    }
+
+    /// If a provider's new key may have signed the token, returns the fetch to wait for before the token is checked.
+    pub(crate) fn fetch_key_for(
+        &self,
+        token: &str,
+    ) -> Option<impl Future<Output = ()> + Send + use<>> {
+        self.verifier.as_ref()?.fetch_key_for(token)
     }
 
     pub(crate) const fn has_acl(&self) -> bool {

@@ -49,6 +49,7 @@ pub(crate) use reload::reload_every;
 pub(crate) use secret::read_shared_secret;
 pub(crate) use subject::{ANONYMOUS, check_not_anonymous};
 pub(crate) use text::clean_pem;
+pub(crate) use token::ProviderKeys;
 pub use token::{DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, TokenConfig, Verifier};
 pub(crate) use users::{
     LoginError, MAX_PASSWORD_BYTES, Password, ScramClient, ScramExchange, Session, new_user,

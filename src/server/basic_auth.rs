@@ -1,7 +1,7 @@
-//! Basic authentication (RFC 7617), for HTTP and gRPC.
+//! Basic authentication (RFC 7617), and the waits of a login, for HTTP and gRPC.
 //!
-//! Admitting a request never waits, but hashing a password does. So the password is checked first, and the result is
-//! attached to the request for [`Admission::admit`].
+//! Admitting a request never waits, but hashing a password does, and so does fetching a token's key. So both come
+//! first, and the result of a password's check is attached to the request for [`Admission::admit`].
 
 use std::sync::Arc;
 
@@ -12,25 +12,40 @@ use futures_util::future::BoxFuture;
 use hyper::{HeaderMap, Request};
 
 use super::admission::{Admission, authorization};
-use crate::security::{Login, LoginError};
+use crate::security::{Guard, Login, LoginError, bearer_token};
 
-/// A check of a password that has to be hashed.
-pub(super) struct PendingLogin(BoxFuture<'static, Login>);
+/// A check of a password that has to be hashed, or a fetch of keys, which has no result.
+pub(super) struct PendingLogin(BoxFuture<'static, Option<Login>>);
 
 impl PendingLogin {
     /// Waits for the check, and returns the request with its result.
     pub(super) async fn complete<B>(self, mut request: Request<B>) -> Request<B> {
-        request.extensions_mut().insert(self.0.await);
+        if let Some(login) = self.0.await {
+            request.extensions_mut().insert(login);
+        }
         request
     }
 }
 
-/// Checks the request's password, if it has one. Returns `None` if the request can be admitted or rejected at once.
-pub(super) fn check_password<B>(
+/// Begins the login of a request. Returns `None` if the request can be admitted or rejected at once.
+pub(super) fn begin_login<B>(
     admission: &Admission,
     request: &mut Request<B>,
 ) -> Option<PendingLogin> {
     let guard = admission.active_guard()?;
+    if let Some(pending) = check_password(guard, request) {
+        return Some(pending);
+    }
+    let token = match request.extensions().get::<Login>() {
+        Some(Login::Token(token)) => token.as_str(),
+        Some(Login::User { .. }) => return None,
+        None => bearer_token(authorization(request.headers())?)?,
+    };
+    Some(PendingLogin(guard.fetch_key_for(token)?.map(|()| None).boxed()))
+}
+
+/// Checks the request's password, if it has one. Returns `None` unless the password has to be hashed.
+fn check_password<B>(guard: &Arc<Guard>, request: &mut Request<B>) -> Option<PendingLogin> {
     let Some((name, password)) = name_and_password(basic_credentials(request.headers())?) else {
         let reason = "the header for Basic authentication isn't NAME:PASSWORD in UTF-8 and base64";
         request.extensions_mut().insert(Login::failed(LoginError::Malformed(reason)));
@@ -41,7 +56,7 @@ pub(super) fn check_password<B>(
         return None;
     }
     let guard = Arc::clone(guard);
-    Some(PendingLogin(async move { guard.passwords().check(&name, &password).await }.boxed()))
+    Some(PendingLogin(async move { Some(guard.passwords().check(&name, &password).await) }.boxed()))
 }
 
 /// The rest of the header `Authorization`, if its scheme is `Basic`.

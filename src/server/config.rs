@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::security::Guard;
 use crate::security::tls::ServerTls;
+use crate::security::{Guard, ProviderKeys};
 
 /// The default of [`ServerConfig::max_timestamp_ahead`].
 const DEFAULT_TIMESTAMP_AHEAD: Duration = Duration::from_secs(3600);
@@ -99,6 +99,13 @@ pub struct Protection {
     pub tls: Option<Arc<ServerTls>>,
     /// Authentication and authorization. `None` lets everybody do everything.
     pub guard: Option<Arc<Guard>>,
+}
+
+impl Protection {
+    /// The identity providers whose keys verify tokens.
+    pub(crate) fn providers(&self) -> &[Arc<ProviderKeys>] {
+        self.guard.as_deref().map(Guard::providers).unwrap_or_default()
+    }
 }
 
 impl ServerConfig {

@@ -25,7 +25,7 @@ use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::server::TlsStream;
 
 use super::admission::{Admission, Certificate};
-use super::basic_auth::check_password;
+use super::basic_auth::begin_login;
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
 use super::connection::peer::PeerStream;
@@ -105,7 +105,7 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         let open = (tracker.begin(!request.is_end_stream()), slots.requests.begin());
         let version = request.version();
         let mut request = request.map(axum::body::Body::new);
-        let responding = match check_password(admission, &mut request) {
+        let responding = match begin_login(admission, &mut request) {
             None => router.respond(request, client).left_future(),
             Some(login) => {
                 let respond = move |request| router.respond(request, client);
@@ -234,7 +234,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let service = service_fn(move |request: Request<Incoming>| {
         let open = call_counter.begin();
         let mut request = bodies.request(request);
-        let responding = match check_password(&admission, &mut request) {
+        let responding = match begin_login(&admission, &mut request) {
             None => calls.respond(request, &client).left_future(),
             Some(login) => {
                 let calls = Arc::clone(&calls);

@@ -19,6 +19,7 @@ pub(crate) use self::scrub_state::{Position, ScrubState};
 pub(crate) use self::waits::{DiskWaits, RequestWait, Wait, Waits};
 use crate::locks::Mutex;
 use crate::log::{FileFault, LogName, UnsafeRemoval};
+use crate::security::ProviderKeys;
 use crate::security::tls::ServerTls;
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
 use crate::wire::extended::{DamagedFile, ServerHealth};
@@ -43,6 +44,7 @@ pub(crate) struct Vitals {
     /// The certificates for clients and for peers.
     pub(crate) tls: Option<Arc<ServerTls>>,
     pub(crate) peer_tls: OnceLock<Arc<ServerTls>>,
+    pub(crate) providers: Vec<Arc<ProviderKeys>>,
     /// Why peers would reject this node's certificate.
     pub(crate) certificate_problem: Mutex<Option<String>>,
 }
@@ -66,7 +68,12 @@ impl Vitals {
             format!("{failure}: please report it with this node's log. A restart clears it")
         });
         let certificate = self.certificate_problem.lock().clone();
-        [self.waits.problem(), certificate, removal].into_iter().flatten().collect()
+        let of_providers = self.providers.iter().map(|provider| provider.problem());
+        [self.waits.problem(), certificate, removal]
+            .into_iter()
+            .chain(of_providers)
+            .flatten()
+            .collect()
     }
 
     /// `None` for an embedded server, which has no scrub and doesn't know its safeguards.
@@ -123,6 +130,7 @@ impl Vitals {
         metrics.watch_health(move || HealthStats {
             longest_wait: self.waits.longest().map(|(waited, _)| waited).unwrap_or_default(),
             is_peer_certificate_rejected: self.certificate_problem.lock().is_some(),
+            has_failed_key_fetch: self.providers.iter().any(|it| it.problem().is_some()),
             has_failed_safety_check: UnsafeRemoval::first_reported().is_some(),
             scrub_interval: scrub.interval.unwrap_or_default(),
             scrub_completed: Duration::from_micros(scrub.progress().completed_us.unwrap_or(0)),

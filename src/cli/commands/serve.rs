@@ -273,6 +273,7 @@ fn watch_vitals(
         scrub: Some(Arc::clone(scrub)),
         safeguards: args.security.safeguards(),
         tls: protection.tls.clone(),
+        providers: protection.providers().to_vec(),
         ..Vitals::default()
     });
     tokio::spawn(Arc::clone(&vitals.waits).probe_runtime());

@@ -60,11 +60,23 @@ impl Jwks {
     }
 
     pub(super) fn usable(&self) -> Result<UsableKeys, String> {
+        self.select(|jwk| jwk.key())
+    }
+
+    /// Like [`Jwks::usable`], but skips shared secrets.
+    pub(super) fn public(&self) -> Result<UsableKeys, String> {
+        self.select(|jwk| match jwk.algorithm()? {
+            Algorithm::Hs256 => Err("it is a shared secret, which only a file may hold".into()),
+            _ => jwk.key(),
+        })
+    }
+
+    fn select(&self, key_of: fn(Jwk<'_>) -> KeyResult) -> Result<UsableKeys, String> {
         let mut keys = Vec::new();
         let mut skipped = Vec::new();
         for (index, value) in self.0.iter().enumerate() {
             let key = value.as_object().ok_or("it is not an object".to_owned());
-            match key.and_then(|members| Jwk(members).key()) {
+            match key.and_then(|members| key_of(Jwk(members))) {
                 Ok(key) => keys.push(key),
                 Err(reason) => skipped.push(SkippedKey::new(index, value, &reason)),
             }

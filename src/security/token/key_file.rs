@@ -1,5 +1,6 @@
 //! Key files: a PEM public key, a JWKS file, or the bytes of a secret. The form of a file decides how it may be used.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use x509_parser::pem::Pem;
@@ -48,7 +49,7 @@ impl KeyFile {
                 if set.has_secrets() {
                     self.check_access()?;
                 }
-                set.usable().map(|usable| keys_of(&self.path, usable)).map_err(unusable)
+                set.usable().map(|usable| keys_of(&self.path.display(), usable)).map_err(unusable)
             }
             Form::Secret => {
                 self.check_access()?;
@@ -58,14 +59,13 @@ impl KeyFile {
     }
 }
 
-/// Logs the skipped keys of a JWKS file, and returns the others.
-fn keys_of(path: &Path, usable: UsableKeys) -> Vec<VerificationKey> {
+/// Logs the skipped keys of a JWKS file or URL, and returns the others.
+pub(super) fn keys_of(source: &dyn Display, usable: UsableKeys) -> Vec<VerificationKey> {
     for SkippedKey { reason, is_broken } in usable.skipped {
-        let path = path.display();
         if is_broken {
-            tracing::warn!("{path}: {reason}; it is skipped");
+            tracing::warn!("{source}: {reason}; it is skipped");
         } else {
-            tracing::info!("{path}: {reason}; it is skipped");
+            tracing::info!("{source}: {reason}; it is skipped");
         }
     }
     usable.keys

@@ -16,7 +16,7 @@ pub(super) struct KeyFiles(pub(super) Vec<PathBuf>);
 
 impl FileSource for KeyFiles {
     type Contents = Vec<KeyFile>;
-    type Value = KeySet;
+    type Value = Vec<VerificationKey>;
     type Error = KeyError;
 
     fn name(&self) -> &'static str {
@@ -27,53 +27,41 @@ impl FileSource for KeyFiles {
         self.0.iter().map(|path| KeyFile::read(path).map_err(KeyError::from)).collect()
     }
 
-    fn build(&self, files: &Vec<KeyFile>) -> Result<KeySet, KeyError> {
+    fn build(&self, files: &Vec<KeyFile>) -> Result<Vec<VerificationKey>, KeyError> {
         let mut keys = Vec::new();
         for file in files {
             keys.append(&mut file.verification_keys()?);
         }
-        KeySet::new(keys)
+        Ok(keys)
     }
 }
 
-/// The keys of all key files.
-#[derive(Debug)]
-pub(super) struct KeySet {
-    keys: Vec<VerificationKey>,
-}
-
-impl KeySet {
-    fn new(keys: Vec<VerificationKey>) -> Result<KeySet, KeyError> {
-        if keys.is_empty() { Err(KeyError::NoKeys) } else { Ok(KeySet { keys }) }
+/// Returns the keys that may have signed a token with this header: those for its algorithm. If the token and a key both
+/// have an id, the ids have to be equal.
+pub(super) fn candidates<'a>(
+    keys: impl Iterator<Item = &'a VerificationKey> + Clone,
+    algorithm: Algorithm,
+    kid: Option<&str>,
+) -> Result<Vec<&'a VerificationKey>, TokenError> {
+    let fitting = keys.clone().filter(|key| key.algorithm == algorithm);
+    let may_have_signed = |key: &&VerificationKey| {
+        key.kid.as_deref().zip(kid).is_none_or(|(own, named)| own == named)
+    };
+    let candidates: Vec<_> = fitting.clone().filter(may_have_signed).collect();
+    let n_named = candidates.iter().filter(|key| key.kid.is_some()).count();
+    if kid.is_none() && n_named > MAX_TRIED {
+        return Err(TokenError::NoKeyId);
     }
-
-    /// Returns the keys that may have signed a token with this header: those for its algorithm. If the token and a key
-    /// both have an id, the ids have to be equal.
-    pub(super) fn candidates(
-        &self,
-        algorithm: Algorithm,
-        kid: Option<&str>,
-    ) -> Result<Vec<&VerificationKey>, TokenError> {
-        let fitting: Vec<&VerificationKey> =
-            self.keys.iter().filter(|key| key.algorithm == algorithm).collect();
-        let may_have_signed = |key: &&&VerificationKey| {
-            key.kid.as_deref().zip(kid).is_none_or(|(own, named)| own == named)
-        };
-        let candidates: Vec<_> = fitting.iter().filter(may_have_signed).copied().collect();
-        let n_named = candidates.iter().filter(|key| key.kid.is_some()).count();
-        if kid.is_none() && n_named > MAX_TRIED {
-            return Err(TokenError::NoKeyId);
-        }
-        if !candidates.is_empty() {
-            return Ok(candidates);
-        }
-        let is_known = |kid| self.keys.iter().any(|key| key.kid.as_deref() == Some(kid));
-        Err(match kid {
-            _ if fitting.is_empty() => TokenError::WrongAlgorithm,
-            Some(kid) if is_known(kid) => TokenError::WrongAlgorithm,
-            _ => TokenError::UnknownKey,
-        })
+    if !candidates.is_empty() {
+        return Ok(candidates);
     }
+    Err(match kid {
+        // An identity provider hasn't sent its keys yet.
+        _ if keys.clone().next().is_none() => TokenError::UnknownKey,
+        _ if fitting.clone().next().is_none() => TokenError::WrongAlgorithm,
+        Some(_) if keys.clone().any(|key| key.kid.as_deref() == kid) => TokenError::WrongAlgorithm,
+        _ => TokenError::UnknownKey,
+    })
 }
 
 #[cfg(test)]
@@ -92,17 +80,17 @@ mod tests {
         VerificationKey::ed25519(&[7; 32]).expect("a key").named(kid.into())
     }
 
-    fn set(keys: Vec<VerificationKey>) -> KeySet {
-        KeySet::new(keys).expect("keys")
-    }
-
-    fn n(set: &KeySet, algorithm: Algorithm, kid: Option<&str>) -> Result<usize, TokenError> {
-        set.candidates(algorithm, kid).map(|keys| keys.len())
+    fn n(
+        keys: &[VerificationKey],
+        algorithm: Algorithm,
+        kid: Option<&str>,
+    ) -> Result<usize, TokenError> {
+        candidates(keys.iter(), algorithm, kid).map(|keys| keys.len())
     }
 
     #[test]
     fn a_named_key_is_for_tokens_that_name_it() {
-        let set = set(vec![named(1, "a"), named(2, "b"), ed("c")]);
+        let set = [named(1, "a"), named(2, "b"), ed("c")];
         assert_eq!(n(&set, Algorithm::Hs256, Some("a")), Ok(1));
         assert_eq!(n(&set, Algorithm::Hs256, Some("x")), Err(TokenError::UnknownKey));
         assert_eq!(n(&set, Algorithm::EdDsa, Some("x")), Err(TokenError::UnknownKey));
@@ -110,10 +98,10 @@ mod tests {
 
     #[test]
     fn a_token_without_an_id_is_tried_with_each_key_up_to_a_number() {
-        let few = set(vec![named(1, "a"), named(2, "b"), ed("c")]);
+        let few = [named(1, "a"), named(2, "b"), ed("c")];
         assert_eq!(n(&few, Algorithm::Hs256, None), Ok(2));
         assert_eq!(n(&few, Algorithm::EdDsa, None), Ok(1));
-        let many = |n_keys| set((0..n_keys).map(|byte| named(byte, &format!("{byte}"))).collect());
+        let many = |n_keys| Vec::from_iter((0..n_keys).map(|byte| named(byte, &format!("{byte}"))));
         assert_eq!(n(&many(16), Algorithm::Hs256, None), Ok(16));
         assert_eq!(n(&many(17), Algorithm::Hs256, None), Err(TokenError::NoKeyId));
         assert_eq!(n(&many(17), Algorithm::Hs256, Some("3")), Ok(1));
@@ -121,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_header_cannot_choose_another_algorithm_for_a_key() {
-        let set = set(vec![named(1, "a"), ed("c")]);
+        let set = [named(1, "a"), ed("c")];
         assert_eq!(n(&set, Algorithm::Hs256, Some("c")), Err(TokenError::WrongAlgorithm));
         assert_eq!(n(&set, Algorithm::EdDsa, Some("a")), Err(TokenError::WrongAlgorithm));
         assert_eq!(n(&set, Algorithm::Rs256, None), Err(TokenError::WrongAlgorithm));
@@ -129,7 +117,7 @@ mod tests {
 
     #[test]
     fn keys_without_a_name_may_have_signed_any() {
-        let set = set(vec![secret(1), secret(2), named(3, "a")]);
+        let set = [secret(1), secret(2), named(3, "a")];
         assert_eq!(n(&set, Algorithm::Hs256, None), Ok(3));
         assert_eq!(n(&set, Algorithm::Hs256, Some("x")), Ok(2));
         assert_eq!(n(&set, Algorithm::Hs256, Some("a")), Ok(3));
@@ -138,9 +126,8 @@ mod tests {
     /// As in two files of one provider, an older and a newer one.
     #[test]
     fn keys_with_the_same_id_are_all_tried() {
-        let twice = set(vec![named(1, "a"), named(2, "a"), ed("a")]);
+        let twice = [named(1, "a"), named(2, "a"), ed("a")];
         assert_eq!(n(&twice, Algorithm::Hs256, Some("a")), Ok(2));
         assert_eq!(n(&twice, Algorithm::EdDsa, Some("a")), Ok(1));
-        assert!(matches!(KeySet::new(Vec::new()), Err(KeyError::NoKeys)));
     }
 }

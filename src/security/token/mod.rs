@@ -1,4 +1,4 @@
-//! Bearer tokens (JWT, RFC 7519): verified with keys from files, and issued.
+//! Bearer tokens (JWT, RFC 7519): verified with keys from files or from an identity provider, and issued.
 //!
 //! There are only four algorithms, one for each kind of key: EdDSA (Ed25519), ES256 (P-256), RS256 (RSA) and HS256 (a
 //! shared secret). A token is checked in this order, and rejected at the first failure: its length, its header, a key
@@ -15,6 +15,7 @@ mod key_file;
 mod key_set;
 mod object;
 mod parts;
+mod provider_keys;
 mod public_key;
 mod signing_key;
 mod verifier;
@@ -25,6 +26,7 @@ pub use error::{KeyError, TokenError};
 pub use issue::{NewToken, issue};
 pub use parts::Unverified;
 pub(super) use parts::has_token_form;
+pub(crate) use provider_keys::ProviderKeys;
 pub use signing_key::SigningKey;
 pub use verifier::Verifier;
 

@@ -1,5 +1,6 @@
 //! Tokens that are accepted, and all kinds that are rejected.
 
+mod fetching;
 mod keys;
 mod providers;
 

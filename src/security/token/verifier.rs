@@ -1,6 +1,7 @@
 //! The JWT verifier, which reloads its keys when their files change.
 
 use std::fmt;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -9,13 +10,15 @@ use super::algorithm::Algorithm;
 use super::claims::Claims;
 use super::config::{MAX_LEEWAY, TokenConfig};
 use super::error::{KeyError, TokenError};
-use super::key_set::KeyFiles;
+use super::key_set::{KeyFiles, candidates};
 use super::parts::TokenParts;
+use super::provider_keys::ProviderKeys;
 use crate::security::reload::{LiveValue, Reload};
 
 /// Verifies tokens with the keys of some files.
 pub struct Verifier {
     keys: LiveValue<KeyFiles>,
+    providers: Vec<Arc<ProviderKeys>>,
     config: TokenConfig,
 }
 
@@ -26,11 +29,22 @@ impl Verifier {
     ///
     /// A key file can't be used, there is no key, or the leeway is too long.
     pub fn new(config: TokenConfig) -> Result<Verifier, KeyError> {
+        Verifier::with_providers(config, Vec::new())
+    }
+
+    /// Like [`Verifier::new`], but also uses the keys of identity providers. The caller has those fetched.
+    pub(crate) fn with_providers(
+        config: TokenConfig,
+        providers: Vec<Arc<ProviderKeys>>,
+    ) -> Result<Verifier, KeyError> {
         if config.leeway > MAX_LEEWAY {
             return Err(KeyError::LeewayTooLong(config.leeway));
         }
+        if config.key_files.is_empty() && providers.is_empty() {
+            return Err(KeyError::NoKeys);
+        }
         let keys = LiveValue::load(KeyFiles(config.key_files.clone()))?;
-        Ok(Verifier { keys, config })
+        Ok(Verifier { keys, providers, config })
     }
 
     /// Returns the claims of a token. One of the keys has to have signed it, and it has to be valid at `now_s`, in
@@ -42,16 +56,59 @@ impl Verifier {
     #[doc(hidden)]
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let parts = TokenParts::of(token)?;
-        let algorithm =
-            Algorithm::from_name(&parts.header.alg).ok_or(TokenError::UnknownAlgorithm)?;
-        let keys = self.keys.get();
-        let candidates = keys.candidates(algorithm, parts.header.kid.as_deref())?;
-        if !candidates.iter().any(|key| key.verifies(parts.message, parts.signature)) {
-            return Err(TokenError::WrongSignature);
-        }
+        self.check_signature(&parts)?;
         let claims =
             URL_SAFE_NO_PAD.decode(parts.claims).map_err(|_| TokenError::MalformedClaims)?;
         Claims::check(&claims, &self.config, now_s)
+    }
+
+    fn check_signature(&self, parts: &TokenParts<'_>) -> Result<(), TokenError> {
+        let algorithm =
+            Algorithm::from_name(&parts.header.alg).ok_or(TokenError::UnknownAlgorithm)?;
+        let of_files = self.keys.get();
+        let of_providers = Vec::from_iter(self.providers.iter().map(|provider| provider.get()));
+        let keys = of_files.iter().chain(of_providers.iter().flat_map(|keys| keys.iter()));
+        let candidates = candidates(keys, algorithm, parts.header.kid.as_deref())?;
+        if !candidates.iter().any(|key| key.verifies(parts.message, parts.signature)) {
+            return Err(TokenError::WrongSignature);
+        }
+        Ok(())
+    }
+
+    /// Asks the providers for their keys if a new one may have signed the token, and returns the wait for them. `None`
+    /// if the token can be verified or rejected at once.
+    pub(in crate::security) fn fetch_key_for(
+        &self,
+        token: &str,
+    ) -> Option<impl Future<Output = ()> + Send + use<>> {
+        if self.providers.is_empty() || !self.may_have_new_key(&TokenParts::of(token).ok()?) {
+            return None;
+        }
+        let fetches = Vec::from_iter(self.providers.iter().filter_map(|it| it.fetch_for_login()));
+        if fetches.is_empty() {
+            return None;
+        }
+        Some(async move {
+            for fetch in fetches {
+                fetch.await;
+            }
+        })
+    }
+
+    fn may_have_new_key(&self, parts: &TokenParts<'_>) -> bool {
+        let kid = &parts.header.kid;
+        let has_id =
+            |provider: &Arc<ProviderKeys>| provider.get().iter().any(|key| key.kid == *kid);
+        if kid.is_some() && self.providers.iter().any(has_id) {
+            return false;
+        }
+        // A key in PEM has no id, so only the signature shows that its tokens needn't wait for a provider.
+        Algorithm::from_name(&parts.header.alg).is_some_and(|it| it != Algorithm::Hs256)
+            && self.check_signature(parts).is_err()
+    }
+
+    pub(in crate::security) fn providers(&self) -> &[Arc<ProviderKeys>] {
+        &self.providers
     }
 
     pub(in crate::security) const fn leeway_s(&self) -> u64 {

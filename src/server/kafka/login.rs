@@ -179,6 +179,12 @@ impl<'a> Login<'a> {
                 security::Login::User { name, result }
             }
         };
+        if let security::Login::Token(token) = &login
+            && let Some(guard) = self.admission.active_guard()
+            && let Some(fetch) = guard.fetch_key_for(token)
+        {
+            fetch.await;
+        }
         Ok(self.conclude(&login, is_oauth)?.map(|lifetime_ms| Reply { lifetime_ms, ..reply }))
     }
 

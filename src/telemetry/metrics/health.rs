@@ -1,4 +1,5 @@
-//! The metrics of a server's own health: the scrub, known damage, waiting clients, and its peer certificate.
+//! The metrics of a server's own health: the scrub, known damage, waiting clients, its peer certificate, and its
+//! token keys.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use super::collectors::{Probe, counter, family, gauge};
 pub(crate) struct HealthStats {
     pub(crate) longest_wait: Duration,
     pub(crate) is_peer_certificate_rejected: bool,
+    pub(crate) has_failed_key_fetch: bool,
     pub(crate) has_failed_safety_check: bool,
     pub(crate) scrub_interval: Duration,
     /// The time since 1970.
@@ -53,6 +55,11 @@ impl Collector for HealthCollector {
                 "proglog_peer_tls_cert_rejected",
                 "1 if peers with this node's CAs would reject its certificate",
                 stats.is_peer_certificate_rejected.into(),
+            ),
+            (
+                "proglog_token_key_fetch_failed",
+                "1 if the last fetch from a URL in `--token-key` has failed",
+                stats.has_failed_key_fetch.into(),
             ),
             (
                 "proglog_safety_check_failed",

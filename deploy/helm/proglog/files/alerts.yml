@@ -168,6 +168,13 @@ groups:
         annotations:
           summary: "The peers of {{ $labels.instance }} would reject its certificate"
           description: "Restart no node until that is corrected. `proglog cluster status` gives the reason."
+      - alert: ProglogTokenKeyFetchFails
+        expr: proglog_token_key_fetch_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't fetch the keys of its identity provider"
+          description: "Its log says why. Correct that before you restart it, because a restart loses the keys that it has."
       - alert: ProglogConnectionsRefused
         expr: increase(proglog_connections_refused_total[5m]) > 0
         labels: {severity: warning}

@@ -1,5 +1,6 @@
 //! Loads the files of keys, certificates, users and policies again when they have changed. It checks the users four
-//! times a second, and the others every second and at once after SIGHUP.
+//! times a second, and the others every second and at once after SIGHUP. The keys of identity providers
+//! are fetched at their own pace, and after SIGHUP.
 
 use std::io;
 use std::sync::Arc;
@@ -34,6 +35,10 @@ fn spawn(protection: Protection, notifier: Notifier, mut hangup: Option<Signal>)
     if let Some(guard) = protection.guard.clone().filter(has_users) {
         tokio::spawn(reload_every(USERS_PERIOD, move || guard.reload_users_if_changed()));
     }
+    let providers = protection.providers().to_vec();
+    for provider in &providers {
+        tokio::spawn(Arc::clone(provider).keep_current());
+    }
     tokio::spawn(async move {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -43,6 +48,7 @@ fn spawn(protection: Protection, notifier: Notifier, mut hangup: Option<Signal>)
                 Some(()) = async { hangup.as_mut()?.recv().await } => {
                     tracing::info!("SIGHUP: checking the files");
                     notifier.reloading();
+                    providers.iter().for_each(|provider| provider.request_fetch());
                     reload(protection.clone()).await;
                     notifier.reloaded();
                 }

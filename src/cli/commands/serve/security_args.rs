@@ -10,9 +10,11 @@ use super::interface::Exposure;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::client::identity_provider::{as_url, keys_at};
 use crate::security::tls::{IdentityFiles, ServerTls, TlsFiles};
 use crate::security::{
-    AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, TokenConfig, Users, Verifier,
+    AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, ProviderKeys, TokenConfig,
+    Users, Verifier,
 };
 use crate::server::Protection;
 use crate::service::vitals::Safeguards;
@@ -37,9 +39,13 @@ pub(super) struct SecurityArgs {
     #[arg(long, env = "PROGLOG_USERS_FILE", value_name = "FILE")]
     users_file: Option<PathBuf>,
 
-    /// Accept bearer tokens (JWT) that this key verifies: PEM, JWKS or a secret; repeatable
-    #[arg(long, env = "PROGLOG_TOKEN_KEY", value_name = "FILE")]
+    /// Accept bearer tokens (JWT) that this key verifies: PEM, JWKS, a secret, or the URL of a JWKS; repeatable
+    #[arg(long, env = "PROGLOG_TOKEN_KEY", value_name = "FILE|URL")]
     token_key: Vec<PathBuf>,
+
+    /// The CAs that sign the certificate of that URL's server (PEM) [default: those of the system]
+    #[arg(long, env = "PROGLOG_TOKEN_KEY_CA", value_name = "FILE")]
+    token_key_ca: Option<PathBuf>,
 
     /// The audience that tokens have to name
     #[arg(long, env = "PROGLOG_TOKEN_AUDIENCE", value_name = "NAME")]
@@ -128,12 +134,14 @@ impl SecurityArgs {
         let policy = self.acl_policy_file.is_some();
         let model = self.acl_model_file.is_some();
         let takes_tokens = !self.token_key.is_empty();
+        let has_url = self.token_key.iter().any(|key| as_url(key).is_some());
         flag_requirements::check(&[
             ("--tls-cert", cert, "--tls-key", key),
             ("--tls-key", key, "--tls-cert", cert),
             ("--tls-client-ca", self.tls_client_ca.is_some(), "--tls-cert", cert),
             ("--token-audience", self.token_audience.is_some(), "--token-key", takes_tokens),
             ("--token-issuer", self.token_issuer.is_some(), "--token-key", takes_tokens),
+            ("--token-key-ca", self.token_key_ca.is_some(), "a URL in --token-key", has_url),
             ("--acl-model-file", model, "--acl-policy-file", policy),
         ])
     }
@@ -174,13 +182,35 @@ impl SecurityArgs {
         if self.token_key.is_empty() {
             return Ok(None);
         }
+        let mut key_files = Vec::new();
+        let mut providers = Vec::new();
+        for key in &self.token_key {
+            match as_url(key) {
+                Some(url) => providers.push(Arc::new(self.provider(url)?)),
+                None => key_files.push(key.clone()),
+            }
+        }
         let config = TokenConfig {
-            key_files: self.token_key.clone(),
+            key_files,
             audience: self.token_audience.clone(),
             issuer: self.token_issuer.clone(),
             leeway: DEFAULT_LEEWAY,
         };
-        Verifier::new(config).map(Some).map_err(|error| unusable("key", &error))
+        Verifier::with_providers(config, providers)
+            .map(Some)
+            .map_err(|error| unusable("key", &error))
+    }
+
+    fn provider(&self, url: &str) -> Result<ProviderKeys, Failure> {
+        let keys = keys_at(url, self.token_key_ca.clone())
+            .map_err(|reason| Failure::new(Exit::Usage, "key", format!("--token-key: {reason}")))?;
+        if self.token_issuer.is_none() || self.token_audience.is_none() {
+            let message = "a URL in --token-key needs --token-issuer and --token-audience, because a provider signs \
+                           the tokens for other services with the same keys";
+            let hint = "give the `iss` and the `aud` that `proglog token inspect` shows for a client's token";
+            return Err(Failure::usage(message).hint(hint));
+        }
+        Ok(keys)
     }
 
     pub(super) const fn has_custom_model(&self) -> bool {
@@ -234,6 +264,7 @@ mod tests {
             ("--tls-client-ca a", "--tls-cert"),
             ("--token-audience a", "--token-key"),
             ("--token-issuer a", "--token-key"),
+            ("--token-key k --token-key-ca a", "a URL in --token-key"),
             ("--acl-model-file a", "--acl-policy-file"),
         ] {
             let security = parse(words);
@@ -244,6 +275,17 @@ mod tests {
         assert!(parse("--tls-cert a --tls-key b --token-key k").is_protected());
         assert!(parse("--tls-cert a --tls-key b --users-file u").is_protected());
         assert!(!parse("--users-file u").is_protected());
+    }
+
+    #[test]
+    fn a_url_of_keys_needs_an_issuer_and_an_audience() {
+        let load =
+            |more: &str| parse(&format!("--token-key http://127.0.0.1:1 {more}")).load(false);
+        for half in ["--token-issuer a", "--token-audience a"] {
+            let failure = load(half).expect_err(half);
+            assert!(failure.message.contains("needs --token-issuer and --token-audience"));
+        }
+        assert!(load("--token-issuer a --token-audience a").is_ok());
     }
 
     #[test]

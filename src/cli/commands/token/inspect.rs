@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Args;
 use serde_json::{Map, Value, json};
@@ -14,7 +15,11 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::streams::stdin;
-use crate::security::{MAX_TOKEN_BYTES, TokenConfig, TokenError, Unverified, Verifier};
+use crate::cli::system::blocking_client::runtime;
+use crate::client::identity_provider::{as_url, keys_at};
+use crate::security::{
+    MAX_TOKEN_BYTES, ProviderKeys, TokenConfig, TokenError, Unverified, Verifier,
+};
 use crate::text::printable::printable;
 use crate::text::time::{display_time, now_us};
 use crate::text_file::decode;
@@ -26,7 +31,7 @@ The token is read from FILE, else from the variable PROGLOG_TOKEN, else from sta
 never taken from the command line, where others could see it.
 
 Without --key nothing is verified, and anybody can write such a token. With --key (a PEM public key, a
-JWKS file, or a secret for HS256) the signature and the claims are verified as a server does it.
+JWKS file or its URL, or a secret for HS256) the signature and the claims are verified as a server does it.
 
 Exit codes: 0 shown, and with --key verified; 1 not a token, or with --key not valid; 2 the key can't be
 used.
@@ -43,8 +48,8 @@ pub(super) struct InspectArgs {
     /// The file with the token; `-` is standard input
     file: Option<PathBuf>,
 
-    /// Verify it with the key in this file
-    #[arg(long, env = "PROGLOG_KEY", value_name = "FILE")]
+    /// Verify it with the key in this file, or with the JWKS at this URL
+    #[arg(long, env = "PROGLOG_KEY", value_name = "FILE|URL")]
     key: Option<PathBuf>,
 
     /// The audience that the token has to name
@@ -85,14 +90,26 @@ impl InspectArgs {
             ("--iss", self.iss.is_some(), "--key", has_key),
         ])?;
         let Some(key) = &self.key else { return Ok(None) };
+        let (key_files, providers) = match as_url(key) {
+            Some(url) => (Vec::new(), vec![Arc::new(fetch_keys(url)?)]),
+            None => (vec![key.clone()], Vec::new()),
+        };
         let config = TokenConfig {
-            key_files: vec![key.clone()],
+            key_files,
             audience: self.aud.clone(),
             issuer: self.iss.clone(),
             ..TokenConfig::default()
         };
-        Verifier::new(config).map(Some).map_err(|error| bad_key(&error))
+        Verifier::with_providers(config, providers).map(Some).map_err(|error| bad_key(&error))
     }
+}
+
+fn fetch_keys(url: &str) -> Result<ProviderKeys, Failure> {
+    let unusable = |message: String| Failure::new(Exit::Usage, "key", message);
+    let keys = keys_at(url, None).map_err(|reason| unusable(format!("--key: {reason}")))?;
+    let fetched = runtime()?.block_on(keys.refresh());
+    fetched.map_err(|reason| unusable(format!("can't fetch the keys from {url}: {reason}")))?;
+    Ok(keys)
 }
 
 /// `None` if nothing was verified.
