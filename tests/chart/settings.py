@@ -15,8 +15,10 @@ CHART = "deploy/helm/proglog"
 # The check wants keys for a bucket, but sends no request.
 BUCKET_VARIABLES = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_ENDPOINT_URL": "http://127.0.0.1:1"}
 # With these values, the chart sets all flags that it knows.
-ALL_ON = [f"--values=tests/chart/values/{name}.yaml" for name in "secured users bucket external upgrading".split()]
+ALL_ON = [f"--values=tests/chart/values/{name}.yaml" for name in "secured users oidc bucket external upgrading".split()]
 ALL_ON += ["--set=kafka.security=plaintext,kafka.externalSecurity=sasl_ssl,test.tokenSecret=,backup.tokenSecret="]
+# The chart passes these on from `settings`, and they need a token key.
+OF_TOKENS = {"token-issuer", "token-audience"}
 # These flags of the chart need neither its files nor its addresses, so the program can check them here.
 CHECKABLE = {"bucket", "bucket-interval", "bucket-keep", "bucket-cache", "local-age", "compatible-with"}
 
@@ -45,7 +47,7 @@ defaults = {row["key"].removeprefix("serve."): row["value"] for row in rows if r
 described = set(json.loads(Path(CHART, "values.schema.json").read_text())["properties"]["settings"]["properties"])
 assert described <= set(defaults), f"the program doesn't know {described - set(defaults)}"
 
-own = set(map(name_of, flags_in(render(*ALL_ON).stdout)))
+own = set(map(name_of, flags_in(render(*ALL_ON).stdout))) - OF_TOKENS
 assert own <= set(defaults), f"the program doesn't know {own - set(defaults)}"
 said = render_settings(dict.fromkeys(own, "1")).stderr
 rejected = set(re.findall(r"[-a-z]+", said.partition("other values:")[2].partition("\n")[0]))
@@ -64,6 +66,8 @@ assert not switches & set(map(name_of, flags_in(render_settings(dict.fromkeys(sw
 n_checked = 0
 for path in paths:
     flags = [flag for flag in flags_in(Path(path).read_text()) if name_of(flag) not in own - CHECKABLE]
+    if OF_TOKENS & set(map(name_of, flags)):
+        flags.append("--token-key=http://127.0.0.1:1")
     subprocess.check_output([*check, *flags], env=BUCKET_VARIABLES)
     n_checked += len(flags)
 assert n_checked > 0, "no rendered chart has a setting"

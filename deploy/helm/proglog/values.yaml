@@ -68,6 +68,10 @@ auth:
   # A secret with the keys that verify tokens.
   tokenSecret: ""
   tokenKeys: [token.pub]
+  # The URL of an identity provider's keys (JWKS). It needs `settings.token-issuer` and `settings.token-audience`.
+  tokenKeysUrl: ""
+  # A secret with `ca.crt`, if a private CA has signed the certificate of that provider.
+  tokenKeysCaSecret: ""
   # A secret with policy.csv.
   policySecret: ""
   # Whether that secret also has model.conf, a custom model such as deploy/acl/model.conf.

@@ -3,7 +3,7 @@
 dir http-addr grpc-addr health-addr advertise-http advertise-grpc external-grpc-addr advertise-external-grpc
 node-name initial-nodes join vote peer-addr advertise-peer peer-tls-cert peer-tls-key peer-tls-ca
 kafka-addr advertise-kafka kafka-security external-kafka-addr advertise-external-kafka external-kafka-security
-tls-cert tls-key tls-client-ca users-file token-key acl-policy-file acl-model-file insecure
+tls-cert tls-key tls-client-ca users-file token-key token-key-ca acl-policy-file acl-model-file insecure
 bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- end }}
 
@@ -39,7 +39,13 @@ bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- fail "tls.issuer has no name" -}}
 {{- end -}}
 {{- if and .Values.auth.policySecret (not (include "proglog.authenticates" .)) -}}
-{{- fail "auth.policySecret alone lets nobody in, because no client can authenticate: set auth.usersSecret, auth.tokenSecret or tls.clientCertificates" -}}
+{{- fail "auth.policySecret alone lets nobody in, because no client can authenticate: set auth.usersSecret, auth.tokenSecret, auth.tokenKeysUrl or tls.clientCertificates" -}}
+{{- end -}}
+{{- if and .Values.auth.tokenKeysUrl (not (and (index .Values.settings "token-issuer") (index .Values.settings "token-audience"))) -}}
+{{- fail "auth.tokenKeysUrl needs settings.token-issuer and settings.token-audience, because a provider signs the tokens for other services with the same keys" -}}
+{{- end -}}
+{{- if and .Values.auth.tokenKeysCaSecret (not .Values.auth.tokenKeysUrl) -}}
+{{- fail "auth.tokenKeysCaSecret needs auth.tokenKeysUrl" -}}
 {{- end -}}
 {{- if and .Values.auth.policyModel (not .Values.auth.policySecret) -}}
 {{- fail "auth.policyModel needs auth.policySecret" -}}
@@ -48,8 +54,8 @@ bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- if and (hasSuffix "ssl" $protocol) (not (include "proglog.tlsSecret" $)) -}}
 {{- fail (printf "%s: %s needs tls.secret or tls.issuer" $name $protocol) -}}
 {{- end -}}
-{{- if and (hasPrefix "sasl" $protocol) (not (or $.Values.auth.usersSecret $.Values.auth.tokenSecret)) -}}
-{{- fail (printf "%s: %s needs auth.usersSecret or auth.tokenSecret" $name $protocol) -}}
+{{- if and (hasPrefix "sasl" $protocol) (not (or $.Values.auth.usersSecret $.Values.auth.tokenSecret $.Values.auth.tokenKeysUrl)) -}}
+{{- fail (printf "%s: %s needs auth.usersSecret, auth.tokenSecret or auth.tokenKeysUrl" $name $protocol) -}}
 {{- end -}}
 {{- end -}}
 {{- range $name, $credentials := dict "backup" .Values.backup "test" .Values.test -}}

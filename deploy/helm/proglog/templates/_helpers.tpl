@@ -69,7 +69,7 @@ domain is left out, since it varies. */}}
 
 {{/* Whether clients must authenticate; empty if not. */}}
 {{- define "proglog.authenticates" -}}
-{{- if or .Values.tls.clientCertificates .Values.auth.usersSecret .Values.auth.tokenSecret }}yes{{ end -}}
+{{- if or .Values.tls.clientCertificates .Values.auth.usersSecret .Values.auth.tokenSecret .Values.auth.tokenKeysUrl }}yes{{ end -}}
 {{- end }}
 
 {{/* The security protocols that are set for Kafka's enabled listeners, by the names of their values, as YAML. */}}

@@ -146,6 +146,15 @@ spec:
             - --token-key=/etc/proglog/tokens/{{ . }}
             {{- end }}
             {{- end }}
+            {{- if .Values.auth.tokenKeysUrl }}
+            - {{ printf "--token-key=%s" .Values.auth.tokenKeysUrl | quote }}
+            {{- if .Values.auth.tokenKeysCaSecret }}
+            - --token-key-ca=/etc/proglog/token-ca/ca.crt
+            {{- else if $bucket.caSecret }}
+            # The image's public CAs, since SSL_CERT_FILE has only that of the bucket.
+            - --token-key-ca=/etc/ssl/certs/ca-certificates.crt
+            {{- end }}
+            {{- end }}
             {{- if .Values.auth.policySecret }}
             - --acl-policy-file=/etc/proglog/policy/policy.csv
             {{- end }}
@@ -256,13 +265,16 @@ spec:
             {{- if .Values.auth.tokenSecret }}
             - {name: tokens, mountPath: /etc/proglog/tokens, readOnly: true}
             {{- end }}
+            {{- if .Values.auth.tokenKeysCaSecret }}
+            - {name: token-ca, mountPath: /etc/proglog/token-ca, readOnly: true}
+            {{- end }}
             {{- if .Values.auth.policySecret }}
             - {name: policy, mountPath: /etc/proglog/policy, readOnly: true}
             {{- end }}
             {{- if $bucket.caSecret }}
             - {name: bucket-ca, mountPath: /etc/proglog/bucket-ca, readOnly: true}
             {{- end }}
-      {{- if or $tls (and $isCluster $peerTls) .Values.auth.usersSecret .Values.auth.tokenSecret $bucket.caSecret }}
+      {{- if or $tls (and $isCluster $peerTls) .Values.auth.usersSecret .Values.auth.tokenSecret .Values.auth.tokenKeysCaSecret .Values.auth.policySecret $bucket.caSecret }}
       # Only the pod's group may read the secrets.
       volumes:
         {{- if $tls }}
@@ -280,6 +292,10 @@ spec:
         {{- with .Values.auth.tokenSecret }}
         - name: tokens
           secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with .Values.auth.tokenKeysCaSecret }}
+        - name: token-ca
+          secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
         {{- with .Values.auth.policySecret }}
         - name: policy
