@@ -23,9 +23,13 @@ pub(crate) fn as_url(key: &Path) -> Option<&str> {
     scheme.bytes().all(|byte| byte.is_ascii_alphabetic()).then_some(text)
 }
 
-/// Checks the URL of a key set, and sends no request. Without `ca`, a URL with `https` uses the system's CAs. No error
-/// quotes the URL, which may have a password.
-pub(crate) fn keys_at(url: &str, ca: Option<PathBuf>) -> Result<ProviderKeys, String> {
+/// Checks the URL of a key set, and sends no request. Without `ca`, a URL with `https` uses the system's CAs, and
+/// `ca_setting` is how a user names others. No error quotes the URL, which may have a password.
+pub(crate) fn keys_at(
+    url: &str,
+    ca: Option<PathBuf>,
+    ca_setting: &str,
+) -> Result<ProviderKeys, String> {
     let uri: Uri = url.parse().map_err(|_| FORM)?;
     let authority = uri.authority().ok_or(FORM)?.clone();
     if authority.as_str().contains('@') {
@@ -36,7 +40,7 @@ pub(crate) fn keys_at(url: &str, ca: Option<PathBuf>) -> Result<ProviderKeys, St
         return Err(FORM.to_owned());
     }
     let tls = match uri.scheme_str() {
-        Some("https") => Some(load_cas(ca, "SSL_CERT_FILE")?),
+        Some("https") => Some(load_cas(ca, ca_setting)?),
         Some("http") if is_loopback(authority.host()) => None,
         Some("http") => {
             return Err("keys are fetched only with https, or from a loopback address".to_owned());
@@ -78,7 +82,7 @@ mod tests {
     #[test]
     fn plain_http_is_only_for_this_machine() {
         for url in ["http://localhost/keys", "http://127.0.0.2:81/keys?a=b", "http://[::1]:81"] {
-            assert!(keys_at(as_url(Path::new(url)).expect(url), None).is_ok(), "{url}");
+            assert!(keys_at(as_url(Path::new(url)).expect(url), None, "").is_ok(), "{url}");
         }
         for (url, said) in [
             ("http://login.example/keys", "only with https"),
@@ -88,7 +92,7 @@ mod tests {
             ("https:///keys", "a URL such as"),
             ("file:///etc/keys.json", "a file's path"),
         ] {
-            let error = keys_at(as_url(Path::new(url)).expect(url), None).expect_err(url);
+            let error = keys_at(as_url(Path::new(url)).expect(url), None, "").expect_err(url);
             assert!(error.contains(said) && !error.contains("secret"), "{url}: {error}");
         }
         assert_eq!(as_url(Path::new("./http://keys")), None);

@@ -146,11 +146,11 @@ impl Guard {
         self.verifier.as_ref().map(Verifier::providers).unwrap_or_default()
     }
 
-    /// If a provider's new key may have signed the token, returns the fetch to wait for before the token is checked.
+    /// See [`Verifier::fetch_key_for`].
     pub(crate) fn fetch_key_for(
         &self,
         token: &str,
-    ) -> Option<impl Future<Output = ()> + Send + use<>> {
+    ) -> Option<impl Future<Output = bool> + Send + use<>> {
         self.verifier.as_ref()?.fetch_key_for(token)
     }
 

@@ -41,7 +41,7 @@ pub(super) fn begin_login<B>(
         Some(Login::User { .. }) => return None,
         None => bearer_token(authorization(request.headers())?)?,
     };
-    Some(PendingLogin(guard.fetch_key_for(token)?.map(|()| None).boxed()))
+    Some(PendingLogin(guard.fetch_key_for(token)?.map(|_| None).boxed()))
 }
 
 /// Checks the request's password, if it has one. Returns `None` unless the password has to be hashed.

@@ -12,7 +12,7 @@ import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
-from broker import WAIT, consumer, produce, server, take
+from broker import QUICK, WAIT, consumer, produce, server, take
 from logins import expect_no_login
 from nodes import wait_until
 from programs import GRPC, HTTP, get, run
@@ -96,11 +96,11 @@ def call(path: str, bearer: str) -> tuple[int, str]:
         return error.code, ""
 
 
-def expect_a_login_at_once(oidc: dict[str, str]) -> None:
+def expect_a_login(oidc: dict[str, str]) -> None:
     """librdkafka would try again after a rejection, but other clients give up."""
-    n_rejections = Path("served").read_text().count("not authenticated")
-    produce("orders", [{"value": b"v"}], **oidc)
-    assert Path("served").read_text().count("not authenticated") == n_rejections
+    errors: list[object] = []
+    produce("orders", [{"value": b"v"}], error_cb=errors.append, **QUICK, **oidc)
+    assert "not authenticated" not in str(errors), errors
 
 
 def check_oidc_through_a_rotation_and_an_outage() -> None:
@@ -109,16 +109,17 @@ def check_oidc_through_a_rotation_and_an_outage() -> None:
     shared = {"kty": "oct", "kid": "shared", "k": base64url(Path("shared.key").read_bytes().strip())}
     Provider.keys, Provider.token, Provider.is_down = [old, shared], token("old"), False
     with provider() as (flags, oidc), server(flags) as process:
-        expect_a_login_at_once(oidc)
+        expect_a_login(oidc)
 
-        # The provider replaces its key.
-        Provider.keys, Provider.token = [new, shared], token("new")
-        expect_a_login_at_once(oidc)
-        good = Provider.token
-        for bad in token("old"), token("new", issuer="https://login.example/other"), token("shared"):
+        for bad in token("old", issuer="https://login.example/other"), token("shared"), token("new"):
             Provider.token = bad
             expect_no_login("the token isn't valid", **oidc)
-        Provider.token = good
+
+        # The provider replaces its key, just after a token with an unknown one has caused a fetch.
+        good = token("new")
+        Provider.keys, Provider.token = [new, shared], good
+        expect_a_login(oidc)
+        assert call("/v1/log", token("old"))[0] == 401
 
         # During the outage, the consumer logs in once more, at its group's coordinator.
         with consumer("readers", **oidc) as member:
@@ -134,7 +135,7 @@ def check_oidc_through_a_rotation_and_an_outage() -> None:
         Provider.is_down = False
         process.send_signal(signal.SIGHUP)
         wait_until("the outage has ended", lambda: "token_key_fetch_failed 0" in call("/metrics", good)[1])
-        expect_a_login_at_once(oidc)
+        expect_a_login(oidc)
 
 
 def check_a_server_starts_without_its_identity_provider() -> None:

@@ -59,19 +59,31 @@ impl Jwks {
         self.0.iter().any(|key| key["kty"] == "oct")
     }
 
+    /// Whether there are keys, and all are for algorithms or purposes that aren't supported here.
+    pub(super) fn has_only_other_keys(&self) -> bool {
+        let is_other = |key: &Value| {
+            key["kty"].is_string() && key.as_object().is_some_and(|it| Jwk(it).algorithm().is_err())
+        };
+        !self.0.is_empty() && self.0.iter().all(is_other)
+    }
+
     pub(super) fn usable(&self) -> Result<UsableKeys, String> {
-        self.select(|jwk| jwk.key())
+        self.select("EdDSA (Ed25519), ES256, RS256 or HS256", |jwk| jwk.key())
     }
 
     /// Like [`Jwks::usable`], but skips shared secrets.
     pub(super) fn public(&self) -> Result<UsableKeys, String> {
-        self.select(|jwk| match jwk.algorithm()? {
+        self.select("EdDSA (Ed25519), ES256 or RS256", |jwk| match jwk.algorithm()? {
             Algorithm::Hs256 => Err("it is a shared secret, which only a file may hold".into()),
             _ => jwk.key(),
         })
     }
 
-    fn select(&self, key_of: fn(Jwk<'_>) -> KeyResult) -> Result<UsableKeys, String> {
+    fn select(
+        &self,
+        algorithms: &str,
+        key_of: fn(Jwk<'_>) -> KeyResult,
+    ) -> Result<UsableKeys, String> {
         let mut keys = Vec::new();
         let mut skipped = Vec::new();
         for (index, value) in self.0.iter().enumerate() {
@@ -85,7 +97,7 @@ impl Jwks {
             skipped.truncate(MAX_EXPLAINED);
             let reasons: String =
                 skipped.iter().map(|skipped| format!("; {}", skipped.reason)).collect();
-            return Err(format!("has no key for EdDSA (Ed25519), ES256, RS256 or HS256{reasons}"));
+            return Err(format!("has no key for {algorithms}{reasons}"));
         }
         Ok(UsableKeys { keys, skipped })
     }

@@ -1,7 +1,7 @@
 //! The keys that an identity provider publishes at a URL, and when they are fetched again.
 //!
 //! Invariants
-//! - A fetch replaces all keys, or none if it fails. A response without any usable key counts as a failure.
+//! - A fetch replaces all keys, or none if the response is missing, empty or broken.
 //! - Only public keys are used. Anybody who can read the URL could sign tokens with a shared secret there.
 //! - One task fetches, and logins only ask it to. So there is one request at a time, however many tokens arrive.
 
@@ -51,6 +51,8 @@ pub(crate) struct ProviderKeys {
 struct State {
     /// When the fetch became due that hasn't ended yet. Setting this wakes the task.
     due_since: Option<Instant>,
+    /// Whether an operator has asked for a fetch since the last one began.
+    is_requested: bool,
     /// When a login has last caused a fetch.
     last_login_fetch: Option<Instant>,
     /// Why the last fetch has failed.
@@ -60,8 +62,12 @@ struct State {
 impl ProviderKeys {
     /// There are no keys until the first fetch, which is due at once.
     pub(crate) fn new(url: String, fetch: Fetch) -> ProviderKeys {
-        let state =
-            State { due_since: Some(Instant::now()), last_login_fetch: None, failure: None };
+        let state = State {
+            due_since: Some(Instant::now()),
+            is_requested: false,
+            last_login_fetch: None,
+            failure: None,
+        };
         ProviderKeys { url, fetch, keys: ArcSwap::default(), state: watch::Sender::new(state) }
     }
 
@@ -76,18 +82,29 @@ impl ProviderKeys {
             let failure = self.refresh().await.err();
             let pause = if failure.is_some() { RETRY_INTERVAL } else { REFRESH_INTERVAL };
             self.end_fetch(failure);
-            let _ = timeout(pause, changes.wait_for(|state| state.due_since.is_some())).await;
-            self.request_fetch();
+            let is_due = |state: &State| state.due_since.is_some() || state.is_requested;
+            let _ = timeout(pause, changes.wait_for(is_due)).await;
+            self.state.send_modify(|state| {
+                state.due_since.get_or_insert_with(Instant::now);
+                state.is_requested = false;
+            });
         }
     }
 
-    /// Fetches the keys once. If that fails, the previous ones stay.
+    /// Fetches the keys once.
     pub(crate) async fn refresh(&self) -> Result<(), String> {
         let bytes = net::within(FETCH_TIMEOUT, (self.fetch)()).await?;
-        let usable = Jwks::parse(&bytes).and_then(|set| set.public()).map_err(|reason| {
-            let reason = &reason[..reason.floor_char_boundary(MAX_REASON_BYTES)];
+        let set = Jwks::parse(&bytes).map_err(|reason| {
             format!("its response {reason}; check that the URL is the provider's `jwks_uri`")
         })?;
+        if set.has_only_other_keys() {
+            // The provider has dropped the previous keys, maybe because they have leaked.
+            self.keys.store(Arc::default());
+        }
+        let usable = set.public().map_err(|reason| {
+            format!("its response {}", &reason[..reason.floor_char_boundary(MAX_REASON_BYTES)])
+        })?;
+
         let old = self.keys.load_full();
         let has_same_ids =
             old.iter().map(|key| &key.kid).eq(usable.keys.iter().map(|key| &key.kid));
@@ -115,17 +132,15 @@ impl ProviderKeys {
         }
     }
 
-    /// Makes a fetch due, unless one is.
+    /// Has the keys fetched at once, or after the fetch that is running.
     pub(crate) fn request_fetch(&self) {
-        self.state.send_modify(|state| {
-            state.due_since.get_or_insert_with(Instant::now);
-        });
+        self.state.send_modify(|state| state.is_requested = true);
     }
 
-    /// Asks for a fetch on behalf of a login whose key is unknown, and returns the wait for its end. `None` if a login
-    /// has caused one too recently.
-    pub(super) fn fetch_for_login(&self) -> Option<impl Future<Output = ()> + Send + use<>> {
-        self.state.send_if_modified(|state| {
+    /// Asks for a fetch on behalf of a login whose key is unknown, unless a login has caused one too recently. The
+    /// future waits while a fetch is running, and returns whether the keys are then newer than the login.
+    pub(super) fn fetch_for_login(&self) -> impl Future<Output = bool> + Send + use<> {
+        let has_caused_fetch = self.state.send_if_modified(|state| {
             let is_allowed = state.due_since.is_none()
                 && state.last_login_fetch.is_none_or(|last| last.elapsed() >= MIN_LOGIN_INTERVAL);
             if is_allowed {
@@ -134,11 +149,14 @@ impl ProviderKeys {
             }
             is_allowed
         });
-        let deadline = self.state.borrow().due_since? + MAX_LOGIN_WAIT;
+        let due_since = self.state.borrow().due_since;
         let mut changes = self.state.subscribe();
-        Some(async move {
-            let _ = timeout_at(deadline, changes.wait_for(|state| state.due_since.is_none())).await;
-        })
+        async move {
+            let Some(due_since) = due_since else { return false };
+            let ended = changes.wait_for(|state| state.due_since.is_none());
+            let ended = timeout_at(due_since + MAX_LOGIN_WAIT, ended).await;
+            has_caused_fetch && matches!(ended, Ok(Ok(state)) if state.failure.is_none())
+        }
     }
 
     /// Says why the last fetch has failed, and what that means for clients.

@@ -76,22 +76,22 @@ impl Verifier {
     }
 
     /// Asks the providers for their keys if a new one may have signed the token, and returns the wait for them. `None`
-    /// if the token can be verified or rejected at once.
+    /// if the token can be verified or rejected at once. The wait returns whether all keys are newer than this call.
+    /// If they aren't, a token that is rejected may still be valid.
     pub(in crate::security) fn fetch_key_for(
         &self,
         token: &str,
-    ) -> Option<impl Future<Output = ()> + Send + use<>> {
+    ) -> Option<impl Future<Output = bool> + Send + use<>> {
         if self.providers.is_empty() || !self.may_have_new_key(&TokenParts::of(token).ok()?) {
             return None;
         }
-        let fetches = Vec::from_iter(self.providers.iter().filter_map(|it| it.fetch_for_login()));
-        if fetches.is_empty() {
-            return None;
-        }
+        let fetches = Vec::from_iter(self.providers.iter().map(|it| it.fetch_for_login()));
         Some(async move {
+            let mut are_new = true;
             for fetch in fetches {
-                fetch.await;
+                are_new &= fetch.await;
             }
+            are_new
         })
     }
 

@@ -42,7 +42,6 @@ use super::frames::{BUFFER_BYTES, Frame, FrameReader, write_response};
 use super::login::{Busy, Login, Reply, write_reply};
 use super::unacknowledged::Unacknowledged;
 use super::watched::Watched;
-use crate::security::LoginError;
 use crate::server::Shutdown;
 use crate::server::connection::open_calls::OpenCall;
 use crate::server::connection::slot_holder::SlotHolder;
@@ -466,7 +465,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if !matches!(reply, Ok(Ok(_))) {
             sleep(REJECTION_DELAY).await;
         }
-        reply.map_err(|Busy| End::Violation(LoginError::Busy.to_string()))
+        reply.map_err(|Busy(reason)| End::Violation(reason))
     }
 
     /// Serves a SASL message that came as raw bytes. The reply has the same form, and a failure is reported by closing

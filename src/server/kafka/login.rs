@@ -51,8 +51,8 @@ pub(super) struct Reply {
     pub(super) lifetime_ms: i64,
 }
 
-/// The server can't check the client's password now. Kafka has no error for that which clients would retry.
-pub(super) struct Busy;
+/// Why the server can't check a password or a token now. Kafka has no error for that which clients would retry.
+pub(super) struct Busy(pub(super) String);
 
 pub(super) struct Login<'a> {
     admission: &'a Admission,
@@ -179,13 +179,21 @@ impl<'a> Login<'a> {
                 security::Login::User { name, result }
             }
         };
-        if let security::Login::Token(token) = &login
-            && let Some(guard) = self.admission.active_guard()
-            && let Some(fetch) = guard.fetch_key_for(token)
-        {
-            fetch.await;
+        let may_lack_key = self.wait_for_key(&login).await;
+        let concluded = self.conclude(&login, is_oauth)?;
+        if concluded.is_err() && may_lack_key {
+            let reason = "its token's key is unknown, and the identity provider can't be asked now";
+            return Err(Busy(reason.to_owned()));
         }
-        Ok(self.conclude(&login, is_oauth)?.map(|lifetime_ms| Reply { lifetime_ms, ..reply }))
+        Ok(concluded.map(|lifetime_ms| Reply { lifetime_ms, ..reply }))
+    }
+
+    /// Waits for the keys of identity providers if a token needs that. Returns whether its key may still be missing.
+    async fn wait_for_key(&self, login: &security::Login) -> bool {
+        let security::Login::Token(token) = login else { return false };
+        let fetch = self.admission.active_guard().and_then(|guard| guard.fetch_key_for(token));
+        let Some(fetch) = fetch else { return false };
+        !fetch.await
     }
 
     /// Checks a message of RFC 4616, which has the identity to act as, the user's name and the password.
@@ -221,7 +229,7 @@ impl<'a> Login<'a> {
         is_oauth: bool,
     ) -> Result<Result<i64, Failure>, Busy> {
         let caller = match self.admission.log_in(self.remote, login, None) {
-            Err(Denial::Busy) => return Err(Busy),
+            Err(Denial::Busy) => return Err(Busy(LoginError::Busy.to_string())),
             caller => caller.ok(),
         };
         let is_same =

@@ -65,7 +65,7 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,700 for JSON's escapes, and the warnings about bytes that can be read in two ways.
     ("search.md", 1850),
     // Raised from 2,200 for the expiry of a chain, and an identity provider's keys.
-    ("security.md", 2480),
+    ("security.md", 2520),
     ("test-against.md", 800),
     ("timestamps.md", 350),
     ("topics.md", 2400),

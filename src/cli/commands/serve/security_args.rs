@@ -202,7 +202,7 @@ impl SecurityArgs {
     }
 
     fn provider(&self, url: &str) -> Result<ProviderKeys, Failure> {
-        let keys = keys_at(url, self.token_key_ca.clone())
+        let keys = keys_at(url, self.token_key_ca.clone(), "--token-key-ca")
             .map_err(|reason| Failure::new(Exit::Usage, "key", format!("--token-key: {reason}")))?;
         if self.token_issuer.is_none() || self.token_audience.is_none() {
             let message = "a URL in --token-key needs --token-issuer and --token-audience, because a provider signs \

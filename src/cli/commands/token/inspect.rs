@@ -106,7 +106,8 @@ impl InspectArgs {
 
 fn fetch_keys(url: &str) -> Result<ProviderKeys, Failure> {
     let unusable = |message: String| Failure::new(Exit::Usage, "key", message);
-    let keys = keys_at(url, None).map_err(|reason| unusable(format!("--key: {reason}")))?;
+    let keys = keys_at(url, None, "SSL_CERT_FILE")
+        .map_err(|reason| unusable(format!("--key: {reason}")))?;
     let fetched = runtime()?.block_on(keys.refresh());
     fetched.map_err(|reason| unusable(format!("can't fetch the keys from {url}: {reason}")))?;
     Ok(keys)

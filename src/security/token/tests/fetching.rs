@@ -117,6 +117,22 @@ async fn the_last_keys_outlast_nonsense_and_silence() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_dropped_key_goes_even_if_its_successor_cannot_be_used() {
+    let dir = TestDir::new();
+    let pair = dir.ed25519("key");
+    let provider = Arc::<Provider>::default();
+    provider.publish(&[jwk(&pair, "a")]);
+    let verifier = provider.verifier(&[]);
+    log_in(&verifier, &token(&pair, "a")).await.expect("a login");
+    provider.publish(&[json!({"kty": "EC", "crv": "P-384", "kid": "b", "x": "AA", "y": "AA"})]);
+    verifier.providers()[0].request_fetch();
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(check(&verifier, &token(&pair, "a")), Err(TokenError::UnknownKey));
+    let problem = verifier.providers()[0].problem().expect("a problem");
+    assert!(problem.contains("has no key for"), "{problem}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_provider_that_hangs_holds_up_only_its_own_tokens() {
     let dir = TestDir::new();
     let [own, other] = ["own", "other"].map(|name| dir.ed25519(name));
