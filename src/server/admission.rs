@@ -112,7 +112,7 @@ impl Admission {
 
     /// Checks the credentials of a request, and its caller's permission on the log that it names; `None` names the
     /// default log. Whether that log exists is for those with the permission to find out. A password counts
-    /// only if `basic_auth` has attached the result of its check to the request.
+    /// only if `request_login` has attached the result of its check to the request.
     pub(super) fn admit<B>(
         &self,
         access: Access,

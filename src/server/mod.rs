@@ -21,7 +21,6 @@
 
 mod addresses;
 mod admission;
-mod basic_auth;
 mod config;
 mod connection;
 mod grpc;
@@ -31,6 +30,7 @@ mod lease;
 mod limits;
 mod listen;
 mod rejection_log;
+mod request_login;
 mod serve_connection;
 mod shutdown;
 #[cfg(feature = "simulation")]

@@ -25,7 +25,6 @@ use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::server::TlsStream;
 
 use super::admission::{Admission, Certificate};
-use super::basic_auth::begin_login;
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
 use super::connection::peer::PeerStream;
@@ -36,6 +35,7 @@ use super::http::{Client, Router};
 use super::kafka::{self, Broker, Endpoint, SecurityProtocol};
 use super::limits::response_budget::OverflowLimit;
 use super::rejection_log::ClientAddress;
+use super::request_login::begin_login;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn, TlsAcceptor};
 use crate::wire::coalesce::{Coalescer, TAG_LIST_BYTES};
