@@ -50,15 +50,19 @@ class Brokers:
         (name_length,) = unpack_from(">h", response, 8)
         return unpack_from(">h", response, 10 + name_length)[0]
 
-    def create_topic(self, n_partitions: int, settings: dict[str, str] | None = None) -> str:
-        """Creates a topic that every broker has a copy of, and waits until its partitions respond."""
-        topic = f"proglog-bench-{uuid.uuid4().hex[:12]}"
-        n_replicas = len(self.metadata()["brokers"])
+    def name_topic(self) -> str:
+        """A name for a new topic, which `delete_topics` will delete."""
+        self.topics.append(f"proglog-bench-{uuid.uuid4().hex[:12]}")
+        return self.topics[-1]
+
+    def create_topic(self, n_partitions: int, settings: dict[str, str] | None = None, n_replicas: int = 0) -> str:
+        """Creates a topic, and waits until its partitions respond. By default, every broker has a copy."""
+        topic = self.name_topic()
+        n_replicas = n_replicas or len(self.metadata()["brokers"])
         configs = [string(name) + string(value) for name, value in (settings or {}).items()]
         definition = string(topic) + pack(">ih", n_partitions, n_replicas) + array([]) + array(configs)
         error = self.ask_controller(CREATE_TOPICS, 4, definition, b"\0")
         assert not error, f"{self.address} responds to CreateTopics with the error code {error}"
-        self.topics.append(topic)
         wait_until(f"{topic} is ready", lambda: self.n_records(topic, n_partitions) == 0 or time.sleep(0.2))
         return topic
 

@@ -54,7 +54,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,900 for lost segments, the files that a start needs, and the restore that loses nothing.
     // Raised from 2,250 for the warning not to stop a server that has the only copy of a deleted file.
     ("operations.md", 2400),
-    ("performance.md", 800),
+    // Raised from 800 for where proglog stays behind Kafka, and why.
+    ("performance.md", 900),
     // Raised from 1,400 for the tables of limits, which tests check.
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.
     ("reliability.md", 1950),
