@@ -170,7 +170,7 @@ impl Decider {
                 times: self.catalog.time_rules(name),
                 stores_batches: matches!(
                     &append.records,
-                    Records::Storable(it) if self.catalog.is_marked_for(it.summary().codec)
+                    Records::Storable(it) if self.catalog.is_marked_for(it.summary().kind())
                 ),
             };
             let tail = self.tails.entry(*id).or_insert_with(|| Tail::applied(&self.replica, *id));

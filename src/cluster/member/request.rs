@@ -257,6 +257,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::DeleteRecords(..)
         | Change::MarkCompressedBatches
         | Change::MarkPlainBatches
+        | Change::MarkSmallBatches
         | Change::SetBaselines(_)
         | Change::ForgetAborts(..) => return None,
     })

@@ -74,6 +74,8 @@ pub(crate) enum Change {
     MarkCompressedBatches,
     /// The same for stored batches without compression, which need a newer version.
     MarkPlainBatches,
+    /// Notes that logs may have plain batches of less than 64 KiB. It also sets the mark for larger ones.
+    MarkSmallBatches,
     /// Replaces the baselines of all logs. Packs have counts from the first such change on.
     SetBaselines(Baselines),
 }
@@ -135,6 +137,7 @@ pub(crate) enum Edit {
     DeleteRecords(LogName, Offset),
     MarkCompressedBatches,
     MarkPlainBatches,
+    MarkSmallBatches,
     SetBaselines(Baselines),
 }
 
@@ -158,6 +161,7 @@ impl Edit {
             | Edit::SetTransaction(..)
             | Edit::MarkCompressedBatches
             | Edit::MarkPlainBatches
+            | Edit::MarkSmallBatches
             | Edit::SetBaselines(_)
             | Edit::SetBucket(_) => None,
         }
@@ -213,6 +217,7 @@ impl Change {
             | Change::SetBucket(_)
             | Change::MarkCompressedBatches
             | Change::MarkPlainBatches
+            | Change::MarkSmallBatches
             | Change::SetBaselines(_)
             | Change::DeleteRecords(..)
             | Change::SetEviction(..) => Ok(()),

@@ -111,6 +111,7 @@ impl Checkpoint {
             codec::write_baselines(message, 16, &self.catalog);
             codec::write_staged(message, 17, &self.catalog);
             message.number(18, self.catalog.has_plain_batches.into());
+            message.number(19, self.catalog.has_small_batches.into());
         })
     }
 
@@ -172,6 +173,7 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             catalog.baselines = message.message(16, Baselines::read)?;
             let mut catalog = codec::read_staged(message, 17, catalog)?;
             catalog.has_plain_batches = message.flag(18)?;
+            catalog.has_small_batches = message.flag(19)?;
             Arc::new(catalog)
         },
     };

@@ -62,6 +62,9 @@ const STAGED_FIELD: u8 = 14;
 /// The field that says whether any log may have stored batches without compression.
 const HAS_PLAIN_BATCHES_FIELD: u8 = 15;
 
+/// The field that says whether any log may have plain batches of less than 64 KiB.
+const HAS_SMALL_BATCHES_FIELD: u8 = 16;
+
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
 
@@ -106,6 +109,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         write_baselines(message, BASELINES_FIELD, catalog);
         write_staged(message, STAGED_FIELD, catalog);
         message.number(HAS_PLAIN_BATCHES_FIELD, catalog.has_plain_batches.into());
+        message.number(HAS_SMALL_BATCHES_FIELD, catalog.has_small_batches.into());
     })
 }
 
@@ -305,6 +309,7 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         catalog.baselines = message.message(BASELINES_FIELD, Baselines::read)?;
         let mut catalog = read_staged(message, STAGED_FIELD, catalog)?;
         catalog.has_plain_batches = message.flag(HAS_PLAIN_BATCHES_FIELD)?;
+        catalog.has_small_batches = message.flag(HAS_SMALL_BATCHES_FIELD)?;
         Ok(catalog)
     })
 }

@@ -14,6 +14,7 @@ use super::state::Catalog;
 use super::status::LogSummary;
 use crate::log::base::format::batch_codec::BatchCodec;
 use crate::log::base::format::checksum;
+use crate::log::base::format::stored_batch::BatchKind;
 use crate::log::base::types::{LogId, LogName};
 
 /// The bits of a new log's id that are those of its name's checksum. A random id of an older version has them, too,
@@ -96,9 +97,13 @@ impl Catalog {
         self.get(&log.topic_name()).ok()?.compression().codec
     }
 
-    /// Whether the catalog has the mark that a stored batch needs, with this codec or without one.
-    pub(crate) const fn is_marked_for(&self, codec: Option<BatchCodec>) -> bool {
-        if codec.is_some() { self.has_compressed_batches } else { self.has_plain_batches }
+    /// Whether the catalog has the mark that a stored batch of this kind needs.
+    pub(crate) const fn is_marked_for(&self, kind: BatchKind) -> bool {
+        match kind {
+            BatchKind::Compressed => self.has_compressed_batches,
+            BatchKind::LargePlain => self.has_plain_batches,
+            BatchKind::SmallPlain => self.has_small_batches,
+        }
     }
 
     /// Whether a log is stored compressed. Its own setting decides. Without one, the log is compressed if its topic's

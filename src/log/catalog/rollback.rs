@@ -77,6 +77,11 @@ impl StoredFeature {
         is_used: |catalog| catalog.has_plain_batches,
         obstacle: "large uncompressed batches are stored as their producers have sent them",
     };
+    pub(crate) const SMALL_BATCHES: StoredFeature = StoredFeature {
+        since: Release::V0_1_7,
+        is_used: |catalog| catalog.has_small_batches,
+        obstacle: "uncompressed batches of less than 64 KiB are stored as their producers have sent them",
+    };
     pub(crate) const COUNTS: StoredFeature = StoredFeature {
         since: Release::V0_1_5,
         is_used: |catalog| catalog.baselines.is_some(),
@@ -99,6 +104,7 @@ impl StoredFeature {
         StoredFeature::FOREIGN_CURSORS,
         StoredFeature::STORED_BATCHES,
         StoredFeature::PLAIN_BATCHES,
+        StoredFeature::SMALL_BATCHES,
         StoredFeature::COUNTS,
         StoredFeature::CONSUMER_PROTOCOL,
         StoredFeature::STAGED_LOGS,

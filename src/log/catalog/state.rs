@@ -59,6 +59,8 @@ pub struct Catalog {
     pub(crate) has_compressed_batches: bool,
     /// The same for stored batches without compression.
     pub(crate) has_plain_batches: bool,
+    /// Whether any log may have plain batches of less than 64 KiB. If this is set, so is `has_plain_batches`.
+    pub(crate) has_small_batches: bool,
     /// Set once packs may have counts, and never unset.
     pub(crate) baselines: Option<Baselines>,
     /// Whether any log has ever been staged. A WAL may still have it after it is gone from here.
@@ -100,6 +102,7 @@ impl Catalog {
             had_foreign_cursors: false,
             has_compressed_batches: false,
             has_plain_batches: false,
+            has_small_batches: false,
             baselines: None,
             had_staged_logs: false,
             staged: RedBlackTreeMapSync::new_sync(),
@@ -334,6 +337,10 @@ impl Catalog {
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
             Edit::MarkCompressedBatches => self.has_compressed_batches = true,
             Edit::MarkPlainBatches => self.has_plain_batches = true,
+            Edit::MarkSmallBatches => {
+                self.has_plain_batches = true;
+                self.has_small_batches = true;
+            }
             Edit::SetBaselines(baselines) => self.baselines = Some(baselines),
             Edit::SetBucket(state) => self.bucket = Some(state),
             Edit::SetEviction(log, eviction) => self.put_eviction(&log, eviction),

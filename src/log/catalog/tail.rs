@@ -26,6 +26,7 @@ const BASELINES_FIELD: u8 = 16;
 const STAGE_FIELD: u8 = 17;
 const PUBLISH_FIELD: u8 = 18;
 const PLAIN_BATCHES_FIELD: u8 = 19;
+const SMALL_BATCHES_FIELD: u8 = 20;
 
 const CONTRADICTION: DecodeError = DecodeError::Damage("its items contradict each other");
 
@@ -54,6 +55,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
         Edit::MarkCompressedBatches => message.number(6, 1),
         Edit::MarkPlainBatches => message.number(PLAIN_BATCHES_FIELD, 1),
+        Edit::MarkSmallBatches => message.number(SMALL_BATCHES_FIELD, 1),
         Edit::Stage(log) => message.message(STAGE_FIELD, |it| codec::write_log(it, log)),
         Edit::Publish(log) => message.message(PUBLISH_FIELD, |it| codec::write_log(it, log)),
         Edit::SetBaselines(baselines) => message.bytes(BASELINES_FIELD, &baselines.encode()),
@@ -92,6 +94,9 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     }
     if message.flag(PLAIN_BATCHES_FIELD)? {
         return Ok(Edit::MarkPlainBatches);
+    }
+    if message.flag(SMALL_BATCHES_FIELD)? {
+        return Ok(Edit::MarkSmallBatches);
     }
     let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
     let log = message.bytes(2)?.map(text).transpose()?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::backend::LogTable;
 use super::service::Logs;
-use crate::log::{Catalog, Release};
+use crate::log::{Catalog, LogEntry, Offset, Release};
 use crate::service::ServiceError;
 use crate::text::rollback_status::RollbackStatus;
 
@@ -21,10 +21,11 @@ impl Logs {
     }
 }
 
-/// Logs one line when a rollback ceases to be possible.
+/// Logs one line when a rollback ceases to be possible. A server that has started without any data wasn't upgraded, so
+/// it logs none, unless it has `--compatible-with`.
 pub(super) struct RollbackWarning {
     table: Arc<dyn LogTable>,
-    has_ended: bool,
+    is_pending: bool,
 }
 
 impl RollbackWarning {
@@ -36,17 +37,20 @@ impl RollbackWarning {
         {
             tracing::warn!("despite --compatible-with, a rollback {status}");
         }
-        RollbackWarning { table, has_ended: ended.is_some() }
+        let may_be_upgraded = table.compatible_with().is_some() || !is_empty(&*table);
+        let is_pending = ended.is_none() && may_be_upgraded;
+        RollbackWarning { table, is_pending }
     }
 
     pub(super) fn check(&mut self) {
-        if !self.has_ended
+        if self.is_pending
             && let Some(status) = ended_rollback(&*self.table)
         {
-            self.has_ended = true;
-            // A directory doesn't record which versions have opened it, so the text has to suit a new one, too.
+            self.is_pending = false;
+            // A directory doesn't record which versions have opened it, so the text has to suit any directory.
             tracing::warn!(
-                "a new storage feature is now in use: {}. If you have just upgraded, that rules out a rollback",
+                "a new storage feature is now in use: {}. This matters only if you have just upgraded, since it rules \
+                 out a rollback",
                 status.obstacles.join("; ")
             );
         }
@@ -68,4 +72,12 @@ fn status_of(table: &dyn LogTable, catalog: &Catalog) -> RollbackStatus {
 fn ended_rollback(table: &dyn LogTable) -> Option<RollbackStatus> {
     let catalog = table.catalog().ok()?;
     Some(status_of(table, &catalog)).filter(|status| !status.possible)
+}
+
+/// Whether the server is known to have no named log, and never to have had a record in the default log.
+fn is_empty(table: &dyn LogTable) -> bool {
+    let Ok(catalog) = table.catalog() else { return false };
+    let is_unused =
+        |entry: &LogEntry| table.log(entry).is_ok_and(|log| log.offsets().end == Offset(0));
+    catalog.n_named() == 0 && catalog.logs().all(is_unused)
 }

@@ -122,6 +122,15 @@ impl RecordBatch {
         self.codec != 0
     }
 
+    pub(crate) const fn n_records(&self) -> usize {
+        self.n_records
+    }
+
+    /// The bytes of the batch without its header.
+    pub(crate) fn record_bytes(&self) -> usize {
+        self.records.len()
+    }
+
     /// Rejects an uncompressed batch whose records take more than `max_bytes`.
     pub(crate) fn check_length(&self, max_bytes: usize) -> Result<(), Failure> {
         if !self.is_compressed() && self.records.len() > max_bytes {

@@ -1,4 +1,4 @@
-//! Large batches without compression are stored as they came: every interface, damage, transactions, copies and nodes.
+//! Batches without compression are stored as they came: every interface, damage, transactions, copies and nodes.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -14,6 +14,9 @@ use crate::servers::{Servers, proglog};
 
 /// So many records of [`compressible`] take a little more than 64 KiB.
 const N_RECORDS: usize = 650;
+
+/// So many take a little less than 16 KiB, like a batch of Java's producer.
+const N_SMALL: usize = 140;
 
 fn large_batch() -> Batch {
     Batch::of(&compressible(N_RECORDS))
@@ -54,27 +57,42 @@ fn position_of(batch: &Batch, store: &Path) -> usize {
 
 #[test]
 fn every_reader_gets_the_same_records_as_without_plain_batches() {
-    let views = [&[][..], &["--compatible-with=0.1.5"][..]].map(|flags| {
+    compare_readers(N_RECORDS, "--compatible-with=0.1.5");
+}
+
+#[test]
+fn every_reader_gets_the_same_records_as_without_small_batches() {
+    // Some records of `batches` have headers, so these take about as much as `N_SMALL` others.
+    compare_readers(120, "--compatible-with=0.1.6");
+}
+
+/// Reads batches of `n_records` in every way, from a server that stores them whole and from one with `older_flag`.
+fn compare_readers(n_records: usize, older_flag: &str) {
+    let views = [&[][..], &[older_flag][..]].map(|flags| {
         let broker = Broker::start_with(flags);
         broker.connect().create_topic(TOPIC, 1, &[]).expect("created");
-        let sent = batches(1, N_RECORDS);
+        let sent = batches(1, n_records);
         for records in [&sent[0][..], &sent[1][..], &sent[2][..3], &sent[3][..]] {
             send(&broker, &Batch::of(records));
         }
         let dir = broker.0.log_dir(0);
         assert_eq!(has_stored_batches(&dir), flags.is_empty());
         let whole = Fetcher::new(broker.address(), "").read_from(0).expect("records");
-        let n_whole = if flags.is_empty() { 3 * N_RECORDS as u64 } else { 0 };
-        assert_eq!((whole.len(), n_stored_records(&broker.0)), (3 * N_RECORDS + 3, n_whole));
+        let n_whole = if flags.is_empty() { 3 * n_records as u64 } else { 0 };
+        assert_eq!((whole.len(), n_stored_records(&broker.0)), (3 * n_records + 3, n_whole));
         let mut modest = Fetcher::new(broker.address(), "kgo");
-        modest.max_bytes = 30_000;
+        modest.max_bytes = (45 * n_records) as _;
         assert!(modest.read_from(7).expect("records") == whole[7..], "OTHER RECORDS");
 
         let scratch = tempfile::tempdir().expect("a directory");
         let copy = scratch.path().join("copy");
         run_in(&dir, &format!("backup {}", copy.display()));
         assert!(!has_stored_batches(&copy), "a COPY has stored batches");
-        let read = format!("read --log {TOPIC} --offset 300:1400 --output json");
+        let read = format!(
+            "read --log {TOPIC} --offset {}:{} --output json",
+            n_records / 2,
+            5 * n_records / 2
+        );
         let mut view = vec![
             format!("{whole:?}"),
             run_in(&dir, &read),
@@ -82,15 +100,15 @@ fn every_reader_gets_the_same_records_as_without_plain_batches() {
             block_on(broker.0.run(0, &read)).expect("records"),
             run_in(&dir, &format!("read --log {TOPIC}")),
             run_in(&dir, &format!("read --log {TOPIC} --grep 1234 --output json")),
-            run_in(&dir, &format!("read --topic {TOPIC} --grep 777")),
+            run_in(&dir, &format!("read --topic {TOPIC} --grep 77")),
             format!("{:?}", broker.connect().offset_at(TOPIC, 1_700_000_000_990)),
         ];
-        for offset in [0, 333, N_RECORDS - 1, N_RECORDS, 3 * N_RECORDS + 2] {
+        for offset in [0, n_records / 2, n_records - 1, n_records, 3 * n_records + 2] {
             let (status, record) = http(&broker, &format!("records/{offset}"));
             assert_eq!(status, 200);
             view.push(record);
         }
-        assert!(view[1].lines().count() == 1100 && !view[6].is_empty());
+        assert!(view[1].lines().count() == 2 * n_records && !view[6].is_empty());
         view
     });
     for (number, (stored, single)) in views[0].iter().zip(&views[1]).enumerate() {
@@ -126,10 +144,10 @@ fn a_response_has_nothing_of_the_earlier_one_whose_buffer_it_reuses() {
     let broker = start(&[]);
     let records = compressible(41 * N_RECORDS / 2);
     let mut rest = &records[..];
-    // Only large buffers are reused, and only if the batches nearly fill them. The small batches are stored as single
+    // Only large buffers are reused, and only if the batches nearly fill them. The tiny batches are stored as single
     // records, of which the last fetches build batches in the same buffer.
     let large = [5 * N_RECORDS, 9 * N_RECORDS / 2, 5 * N_RECORDS];
-    for n_records in large.into_iter().chain([N_RECORDS / 2; 12]) {
+    for n_records in large.into_iter().chain([N_RECORDS / 26; 156]) {
         send(&broker, &Batch::of(rest.split_off(..n_records).expect("records")));
     }
     let mut consumer = Fetcher::new(broker.address(), "");
@@ -206,19 +224,80 @@ fn after_a_flipped_bit_every_reader_gets_only_intact_records() {
 }
 
 #[test]
+fn a_flipped_bit_in_a_small_batch_reaches_no_reader_and_spares_the_other_batches() {
+    let mut broker = start(&[]);
+    let batch = Batch::of(&compressible(N_SMALL));
+    send(&broker, &batch);
+    let after = send(&broker, &batch);
+    let records = Fetcher::new(broker.address(), "").read_from(after).expect("records");
+    let dir = broker.0.log_dir(0).display().to_string();
+    let store = first_store(&broker.0.log_dir(0));
+    let start = position_of(&batch, &store);
+    let end = start + batch.records.len();
+    // The length of the records, their first byte and their last one, and the table of sections.
+    for position in [start - 1, start, end - 1, end + 40] {
+        flip(&store, position);
+        let read = block_on(proglog(&["-d", &dir, "read", "--log", TOPIC]));
+        assert!(read.is_err(), "DAMAGE at {position} goes unnoticed");
+        let damaged = if position == end - 1 { after - 1 } else { 1 };
+        assert_eq!(http(&broker, &format!("records/{damaged}")).0, 500);
+        let mut consumer = Fetcher::new(broker.address(), "");
+        assert!(consumer.read_from(1).is_err(), "DAMAGE at {position} is sent");
+        assert!(consumer.read_from(after).expect("records") == records);
+        flip(&store, position);
+    }
+
+    assert!(broker.0.end(0, Signal::TERM));
+    flip(&store, start);
+    assert!(block_on(proglog(&["-d", &dir, "verify"])).is_err());
+    run_in(Path::new(&dir), &format!("repair --log {TOPIC} --yes --accept-loss"));
+    let rest = run_in(Path::new(&dir), &format!("read --log {TOPIC} --offset {after}:"));
+    assert_eq!(rest.lines().count(), N_SMALL);
+}
+
+#[test]
+fn a_batch_just_below_what_the_named_release_can_read_is_stored_record_by_record() {
+    let broker = start(&["--compatible-with=0.1.6"]);
+    let batch_of = |value_bytes| {
+        let last = Record { timestamp: 1, ..Record::of(&vec![b'v'; value_bytes]) };
+        Batch::of(&[compressible(20), vec![last]].concat())
+    };
+    let value_bytes = 65_535 - (batch_of(60_000).records.len() - 60_000);
+    send(&broker, &batch_of(value_bytes));
+    assert!(!has_stored_batches(&broker.0.log_dir(0)), "0.1.6 CAN'T READ this batch");
+    send(&broker, &batch_of(value_bytes + 1));
+    assert!(has_stored_batches(&broker.0.log_dir(0)));
+}
+
+#[test]
+fn a_batch_with_few_bytes_or_few_records_does_not_end_the_rollback() {
+    let broker = start(&[]);
+    send(&broker, &Batch::of(&compressible(10)));
+    send(&broker, &Batch::of(&[Record { timestamp: 1, ..Record::of(&[b'v'; 20_000]) }]));
+    assert!(!has_stored_batches(&broker.0.log_dir(0)));
+    let info = block_on(broker.0.run(0, "info")).expect("printed");
+    assert!(info.contains("to 0.1.6 is possible"), "{info}");
+}
+
+#[test]
 fn no_reader_gets_a_part_of_an_aborted_or_open_batch() {
+    abort_and_commit(N_RECORDS);
+    abort_and_commit(N_SMALL);
+}
+
+fn abort_and_commit(n_records: usize) {
     let broker = start(&[]);
     let mut producer = Transactional::start(broker.address(), "shop");
     let send = |producer: &mut Transactional| {
         producer.add(TOPIC, 0).expect("added");
-        producer.produce(TOPIC, 0, large_batch()).expect("stored")
+        producer.produce(TOPIC, 0, Batch::of(&compressible(n_records))).expect("stored")
     };
     let aborted = send(&mut producer);
     producer.abort().expect("aborted");
     let committed = send(&mut producer);
     producer.commit().expect("committed");
     send(&mut producer);
-    let visible = Vec::from_iter(committed..committed + N_RECORDS as i64);
+    let visible = Vec::from_iter(committed..committed + n_records as i64);
     for from in [aborted, aborted + 9] {
         let read = format!("read --log {TOPIC} --offset {from}: --format %o");
         let from_server = block_on(broker.0.run(0, &read)).expect("records");
@@ -228,7 +307,7 @@ fn no_reader_gets_a_part_of_an_aborted_or_open_batch() {
         let fetched = broker.connect().fetch(TOPIC, from).expect("records");
         assert!(fetched.iter().map(|(offset, _)| offset).eq(&visible));
     }
-    assert_eq!(n_stored_records(&broker.0), 2 * N_RECORDS as u64);
+    assert_eq!(n_stored_records(&broker.0), 2 * n_records as u64);
 }
 
 #[test]
@@ -272,7 +351,9 @@ fn sizes_in(dir: &Path) -> (u64, u64) {
 
 #[test]
 fn a_copy_counts_no_more_than_its_source_and_takes_about_its_space() {
-    for (value_bytes, n_records) in [(10, 4000), (100, 700), (1000, 70)] {
+    for (value_bytes, n_records) in
+        [(10, 4000), (100, 700), (1000, 70), (10, 900), (100, 145), (1000, 15)]
+    {
         let broker = Broker::start();
         broker.connect().create_topic(TOPIC, 1, &[]).expect("created");
         let mut random = fastrand::Rng::with_seed(1);
@@ -297,13 +378,42 @@ fn a_copy_counts_no_more_than_its_source_and_takes_about_its_space() {
 }
 
 #[test]
+fn a_copy_of_javas_batches_takes_at_most_a_tenth_more_space() {
+    let broker = start(&[]);
+    let record = Record { timestamp: 1_700_000_000_000, ..Record::of(&[b'v'; 100]) };
+    for _ in 0..5 {
+        send(&broker, &Batch::of(&vec![record.clone(); 145]));
+    }
+    let dir = broker.0.log_dir(0);
+    assert!(has_stored_batches(&dir));
+    let scratch = tempfile::tempdir().expect("a directory");
+    let copy = scratch.path().join("copy");
+    run_in(&dir, &format!("backup {}", copy.display()));
+    let (source_bytes, _) = sizes_in(&dir);
+    let (copy_bytes, _) = sizes_in(&copy);
+    assert!(copy_bytes * 10 <= source_bytes * 11, "{copy_bytes} for {source_bytes}");
+}
+
+#[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_cluster_stores_plain_batches_once_all_nodes_may() {
+    upgrade_cluster(N_RECORDS, "--compatible-with=0.1.5");
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_cluster_stores_small_batches_once_all_nodes_may() {
+    upgrade_cluster(N_SMALL, "--compatible-with=0.1.6");
+}
+
+/// Sends batches of `n_records` while one node has `older_flag`, and afterwards.
+fn upgrade_cluster(n_records: usize, older_flag: &str) {
+    let records = compressible(n_records);
     let mut servers = Servers::stopped_with_kafka(3, &[]);
-    servers.flags[2].push("--compatible-with=0.1.5".to_owned());
+    servers.flags[2].push(older_flag.to_owned());
     let mut servers = block_on(servers.start_first(3));
     create_topic(&mut Connection::to(&servers.kafka[block_on(servers.leader())]), 0);
-    let idempotent = |sequence| Batch { producer: (7, 0, sequence), ..large_batch() };
+    let idempotent = |sequence| Batch { producer: (7, 0, sequence), ..Batch::of(&records) };
     assert_eq!(lead(&servers, 0).produce(TOPIC, &idempotent(0).encode()), Ok(1));
     assert!(!has_stored_batches(&servers.log_dir(0)), "an OLD node could get a plain batch");
 
@@ -313,19 +423,19 @@ fn a_cluster_stores_plain_batches_once_all_nodes_may() {
     block_on(servers.wait_for_status(2, "/readyz", 200));
     let mut sequence = 0;
     let first = until("a batch is stored as it came", || {
-        sequence += N_RECORDS as i32;
+        sequence += n_records as i32;
         let first = lead(&servers, 0).produce(TOPIC, &idempotent(sequence).encode());
         has_stored_batches(&servers.log_dir(0)).then(|| first.expect("stored"))
     });
     let retried = lead(&servers, 1).produce(TOPIC, &idempotent(sequence).encode());
     assert_eq!(retried, Ok(first), "stored TWICE");
     let fetched = Fetcher::new(&servers.kafka[1], "kgo").read_from(first).expect("records");
-    assert_eq!((fetched.len(), n_stored_records(&servers)), (N_RECORDS, N_RECORDS as u64));
+    assert_eq!((fetched.len(), n_stored_records(&servers)), (n_records, n_records as u64));
 
     // A follower whose copy of the batch is damaged gets the records from a peer.
     let read = format!("read --log {TOPIC} --offset {first}: --output json");
-    let records = block_on(servers.run(2, &read)).expect("records");
+    let printed = block_on(servers.run(2, &read)).expect("records");
     let store = first_store(&servers.log_dir(2));
-    flip(&store, position_of(&large_batch(), &store) + 40_050);
-    assert!(block_on(servers.run(2, &read)) == Ok(records));
+    flip(&store, position_of(&idempotent(0), &store) + 60 * n_records);
+    assert!(block_on(servers.run(2, &read)) == Ok(printed));
 }

@@ -6,7 +6,9 @@ use std::process::Command;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::broker::support::{Broker, TOPIC, block_on, large_plain_batch, until};
+use crate::broker::support::{
+    Broker, TOPIC, block_on, large_plain_batch, small_plain_batch, until,
+};
 use crate::kafka::{Batch, Connection, Record};
 use crate::servers::{Servers, proglog, program};
 
@@ -25,6 +27,12 @@ fn ten_records() -> Vec<u8> {
 fn send_large_batch(servers: &Servers, leader: usize) {
     let mut producer = Connection::to(&servers.kafka[leader]);
     producer.produce(TOPIC, &large_plain_batch().encode()).expect("stored");
+}
+
+/// Sends a batch that version 0.1.6 can't read once it is stored as it came.
+fn send_small_batch(servers: &Servers, leader: usize) {
+    let mut producer = Connection::to(&servers.kafka[leader]);
+    producer.produce(TOPIC, &small_plain_batch().encode()).expect("stored");
 }
 
 fn restart_without_flag(servers: &mut Servers, number: usize) {
@@ -54,9 +62,33 @@ fn newer_features_are_off_until_the_flag_is_removed() {
 }
 
 #[test]
+fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
+    let mut broker = Broker::start_with(&[FLAG]);
+    send_small_batch(&broker.0, 0);
+    restart_without_flag(&mut broker.0, 0);
+    send_large_batch(&broker.0, 0);
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], true);
+    assert!(!broker.0.said(0).contains("rollback"));
+    send_small_batch(&broker.0, 0);
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], false);
+    until("the end is logged", || broker.0.said(0).contains("rollback").then_some(()));
+
+    restart_without_flag(&mut broker.0, 0);
+    send_small_batch(&broker.0, 0);
+    assert!(broker.0.end(0, Signal::TERM));
+    assert_eq!(broker.0.said(0).lines().filter(|line| line.contains("rollback")).count(), 1);
+    let dir = broker.0.log_dir(0).display().to_string();
+    let info = block_on(proglog(&["--dir", &dir, "info"])).expect("printed");
+    assert!(info.contains("to 0.1.6 isn't possible") && info.contains("uncompressed"), "{info}");
+}
+
+#[test]
 fn the_log_of_a_new_directory_names_no_other_version() {
     let mut broker = Broker::start_with(&[]);
     send_large_batch(&broker.0, 0);
+    send_small_batch(&broker.0, 0);
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], false);
+    restart_without_flag(&mut broker.0, 0);
     assert_eq!(broker.connect().delete_records(TOPIC, 1), Ok(1));
     let limit = format!("topics set {TOPIC} --compress --retain-bytes 1MiB");
     block_on(broker.0.run(0, &limit)).expect("set");
@@ -76,6 +108,7 @@ fn the_features_of_the_named_release_stay_on_under_its_flag() {
         assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
         assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
         send_large_batch(&broker.0, 0);
+        send_small_batch(&broker.0, 0);
         let status = rollback(&broker.0, 0, "info");
         assert_eq!(status["version"], release);
         assert!(status["possible"] == true && status["new_formats"] == false, "{status}");
@@ -83,12 +116,14 @@ fn the_features_of_the_named_release_stay_on_under_its_flag() {
 }
 
 #[test]
-fn a_flag_that_comes_too_late_is_announced_by_serve_but_not_by_dev() {
-    let mut broker = Broker::start_with(&[]);
+fn an_end_just_before_a_stop_and_a_late_flag_are_announced_by_serve_but_not_by_dev() {
+    let mut broker = Broker::start_with(&[FLAG]);
+    restart_without_flag(&mut broker.0, 0);
     assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
     assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
-    send_large_batch(&broker.0, 0);
+    send_small_batch(&broker.0, 0);
     assert!(broker.0.end(0, Signal::TERM));
+    assert!(broker.0.said(0).contains("rules out a rollback"));
 
     let mut dev = Command::new(program());
     dev.arg("--dir").arg(broker.0.log_dir(0)).args(["dev", FLAG, "--", "true"]);
@@ -122,14 +157,23 @@ fn one_node_with_the_flag_keeps_its_cluster_compatible() {
     for (leader, name) in [(2, "c"), (0, "a")] {
         assert_eq!(append_and_delete_at(&servers, leader, name), 0);
         send_large_batch(&servers, leader);
+        send_small_batch(&servers, leader);
         let status = rollback(&servers, leader, "cluster status");
         assert!(status["possible"] == true && status["new_formats"] == false, "{status}");
     }
 
-    restart_without_flag(&mut servers, 2);
+    // As in an upgrade, each node starts with data.
+    for number in 0..3 {
+        restart_without_flag(&mut servers, number);
+    }
     until("the start is exact", || (append_and_delete_at(&servers, 0, "a") == 5).then_some(()));
     let status = rollback(&servers, 0, "cluster status");
     assert!(status["possible"] == true && status["new_formats"] == true, "{status}");
+    send_small_batch(&servers, 0);
+    for number in 0..3 {
+        until("the end is logged", || servers.said(number).contains("rollback").then_some(()));
+        assert_eq!(rollback(&servers, number, "cluster status")["possible"], false);
+    }
 }
 
 #[test]

@@ -51,6 +51,11 @@ pub(crate) fn large_plain_batch() -> Batch {
     Batch::of(&vec![Record { timestamp: 1, ..Record::of(&[b'v'; 4000]) }; 20])
 }
 
+/// Like [`large_plain_batch`], with the size of Java's default batches.
+pub(crate) fn small_plain_batch() -> Batch {
+    Batch::of(&vec![Record { timestamp: 1, ..Record::of(&[b'v'; 800]) }; 20])
+}
+
 /// A standalone server that has [`TOPIC`].
 pub(crate) struct Broker(pub(crate) Servers);
 

@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use crate::broker::support::{Guarded, block_on, large_plain_batch, until};
+use crate::broker::support::{Guarded, block_on, small_plain_batch, until};
 use crate::kafka::{Commit, Connection, Member, code};
 use crate::servers::{Servers, proglog};
 
@@ -75,22 +75,20 @@ fn no_node_of_a_cluster_lets_a_reader_preset_a_group() {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn a_node_soon_writes_a_checkpoint_that_shows_a_newer_feature() {
+fn the_directory_of_a_node_soon_shows_that_a_newer_feature_has_ended_the_rollback() {
     let server = Guarded::start_by(POLICY, |flags| block_on(Servers::with_kafka(3, flags)));
-    let dir = server.servers.log_dir(0);
-    let dir_flag = format!("--dir={}", dir.display());
-    let checkpoint = || std::fs::read(dir.join("raft/checkpoint")).expect("a checkpoint");
+    let dir = server.servers.log_dir(0).display().to_string();
+    let info = || block_on(proglog(&["--dir", &dir, "--log", "t", "info"])).ok();
     until("a topic", || run(&server, "root", "topics create t").ok());
-    until("the topic's checkpoint", || block_on(proglog(&[&dir_flag, "--log=t", "info"])).ok());
-
-    let before = checkpoint();
-    until("a large batch is stored", || {
-        // Only the leader takes the batch.
-        let batch = large_plain_batch().encode();
-        let mut addresses = server.servers.kafka.iter();
-        addresses.find_map(|address| server.login_at(address, "root").produce("t", &batch).ok())
+    assert!(until("the topic's own checkpoint", info).contains("was possible"));
+    until("the rollback ends", || {
+        for address in &server.servers.kafka {
+            // Only the leader takes the batch.
+            let _ = server.login_at(address, "root").produce("t", &small_plain_batch().encode());
+        }
+        run(&server, "root", "cluster status").ok().filter(|said| said.contains("isn't possible"))
     });
-    until("another checkpoint", || (checkpoint() != before).then_some(()));
+    until("another checkpoint", || info().filter(|said| said.contains("isn't possible")));
 }
 
 #[test]

@@ -57,6 +57,9 @@ impl Decider {
             Change::MarkPlainBatches if !self.may_store_plain_batches() => {
                 return Err(LogError::UpgradeNeeded);
             }
+            Change::MarkSmallBatches if !self.may_store_small_batches() => {
+                return Err(LogError::UpgradeNeeded);
+            }
             Change::SetBaselines(_)
                 if self.catalog.baselines.is_none() && !self.may_store_counts() =>
             {

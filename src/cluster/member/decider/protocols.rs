@@ -70,6 +70,14 @@ impl Decider {
         )
     }
 
+    /// Whether logs may get plain batches of less than 64 KiB, at which a node of protocol 10 would stop.
+    pub(super) fn may_store_small_batches(&mut self) -> bool {
+        self.do_all_speak(
+            protocol_of(StoredFeature::SMALL_BATCHES.since),
+            "uncompressed batches of less than 64 KiB are stored record by record",
+        )
+    }
+
     /// Whether the catalog may get baselines, at which a node of protocol 8 would stop.
     pub(super) fn may_store_counts(&mut self) -> bool {
         self.do_all_speak(

@@ -49,8 +49,13 @@ const MAX_OVERHEAD_BYTES: usize = 192;
 /// A smaller batch gains nothing, and a larger one would make a single read slow and a flipped bit expensive.
 const PLAIN_BYTES: Range<usize> = 512..(1 << 20) + 1;
 
-/// The fewest bytes of the records in a plain batch. Smaller batches were no faster than single records.
-pub(crate) const MIN_PLAIN_BATCH_BYTES: usize = 64 << 10;
+/// The fewest bytes of records for which a server writes a plain batch, and a reader reads one in place. It is half of
+/// Java's default batch, since each batch costs a reader some work of its own. The format allows smaller ones, so this
+/// can change without a new mark. `benches/kafka --batch-bytes` shows what a size gains and costs.
+pub(crate) const MIN_PLAIN_BATCH_BYTES: usize = 8 << 10;
+
+/// The fewest bytes of records in a plain batch that version 0.1.6 can read.
+const MIN_LARGE_BATCH_BYTES: usize = 64 << 10;
 
 /// About how much longer a record's frame is than its encoding in Kafka's batch.
 pub(in crate::log) const EXPECTED_GROWTH_BYTES: usize = 40;
@@ -71,6 +76,21 @@ const MIN_DERIVED_BYTES: usize = 4 << 10;
 /// The most bytes of the frames to which a batch expands.
 pub(in crate::log) const MAX_EXPANDED_BYTES: u64 = 4 << 20;
 
+/// The kinds of stored batches that older versions tell apart. Each has its own mark in the catalog.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BatchKind {
+    Compressed,
+    LargePlain,
+    SmallPlain,
+}
+
+impl BatchKind {
+    /// The kind of a plain batch whose records take `n_bytes`.
+    pub(crate) const fn of_plain(n_bytes: usize) -> BatchKind {
+        if n_bytes < MIN_LARGE_BATCH_BYTES { BatchKind::SmallPlain } else { BatchKind::LargePlain }
+    }
+}
+
 /// What a producer's compressed records hold. It is known without decompressing them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchSummary {
@@ -88,11 +108,17 @@ pub(crate) struct BatchSummary {
 }
 
 impl BatchSummary {
+    pub(crate) const fn kind(&self) -> BatchKind {
+        match self.codec {
+            Some(_) => BatchKind::Compressed,
+            None => BatchKind::of_plain(self.plain_bytes),
+        }
+    }
+
     /// Whether these records may be a stored batch.
     fn is_within_limits(&self) -> bool {
         let compressed_bytes = self.compressed_bytes;
-        let suits_codec = self.codec.is_some()
-            || (compressed_bytes == self.plain_bytes && compressed_bytes >= MIN_PLAIN_BATCH_BYTES);
+        let suits_codec = self.codec.is_some() || compressed_bytes == self.plain_bytes;
         suits_codec
             && PLAIN_BYTES.start <= self.plain_bytes
             && self.plain_bytes < PLAIN_BYTES.end

@@ -77,6 +77,7 @@ impl Catalog {
             }
             Change::MarkCompressedBatches => Edit::MarkCompressedBatches,
             Change::MarkPlainBatches => Edit::MarkPlainBatches,
+            Change::MarkSmallBatches => Edit::MarkSmallBatches,
             Change::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Change::SetEviction(name, id, eviction) => {

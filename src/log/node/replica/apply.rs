@@ -197,6 +197,7 @@ impl Replica {
             | Command::DeleteRecords(_)
             | Command::MarkCompressedBatches
             | Command::MarkPlainBatches
+            | Command::MarkSmallBatches
             | Command::SetBaselines(_)
             | Command::SetTransaction(..) => {}
         }

@@ -60,6 +60,8 @@ pub(crate) enum Command<'a> {
     MarkCompressedBatches,
     /// The same for stored batches without compression.
     MarkPlainBatches,
+    /// Notes that appends may have plain batches of less than 64 KiB from now on.
+    MarkSmallBatches,
     /// Replaces the baselines of all logs. It carries the default log's id.
     SetBaselines(Baselines),
     /// Creates a staged log.
@@ -102,6 +104,7 @@ impl<'a> Round<'a> {
             Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
             Edit::MarkCompressedBatches => Command::MarkCompressedBatches,
             Edit::MarkPlainBatches => Command::MarkPlainBatches,
+            Edit::MarkSmallBatches => Command::MarkSmallBatches,
             Edit::Stage(log) => Command::Stage(log),
             Edit::Publish(log) => Command::Publish(log),
             Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
@@ -167,6 +170,7 @@ impl<'a> Command<'a> {
             Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Command::MarkCompressedBatches => Edit::MarkCompressedBatches,
             Command::MarkPlainBatches => Edit::MarkPlainBatches,
+            Command::MarkSmallBatches => Edit::MarkSmallBatches,
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
             Command::Publish(log) => Edit::Publish(log.clone()),
@@ -223,6 +227,7 @@ impl<'a> Command<'a> {
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
             Command::MarkCompressedBatches => message.number(16, 1),
             Command::MarkPlainBatches => message.number(21, 1),
+            Command::MarkSmallBatches => message.number(22, 1),
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
             Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
             Command::Publish(log) => message.message(19, |message| codec::write_log(message, log)),
@@ -271,6 +276,7 @@ impl<'a> Command<'a> {
             message.message(19, codec::read_log)?.map(|log| Command::Publish(Box::new(log))),
             message.message(20, pack)?,
             message.flag(21)?.then_some(Command::MarkPlainBatches),
+            message.flag(22)?.then_some(Command::MarkSmallBatches),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {

@@ -3,6 +3,7 @@
 //! Invariant: for a frame over [`MAX_UNPROVEN_BYTES`] no memory is allocated before the frame was found intact, since a
 //! damaged length prefix could ask for any amount.
 
+use std::borrow::Cow;
 use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
@@ -262,10 +263,14 @@ impl FrameReader {
         self.window.held(position)
     }
 
-    /// Copies bytes without moving the buffer.
-    pub(super) fn read_apart(&self, position: u64, n_bytes: usize) -> Result<Vec<u8>, FrameError> {
+    /// Returns bytes without moving the buffer.
+    pub(super) fn read_apart(
+        &self,
+        position: u64,
+        n_bytes: usize,
+    ) -> Result<Cow<'_, [u8]>, FrameError> {
         if let Some(held) = self.window.held(position).get(..n_bytes) {
-            return Ok(held.to_vec());
+            return Ok(Cow::Borrowed(held));
         }
         let mut bytes = vec![0; n_bytes];
         let n_read = read_full(self.window.file(), &mut bytes, position)?;
@@ -273,7 +278,7 @@ impl FrameReader {
             let needed = n_bytes as u64;
             return Err(CorruptReason::Truncated { needed, available: n_read as u64 }.into());
         }
-        Ok(bytes)
+        Ok(Cow::Owned(bytes))
     }
 
     /// Like [`FrameReader::view`], for a section of a plain batch.

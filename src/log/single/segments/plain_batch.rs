@@ -6,7 +6,7 @@
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
 use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::outline::{HEAD_BYTES, Outline};
+use crate::log::base::format::stored_batch::outline::{MAX_HEAD_BYTES, Outline};
 use crate::log::base::format::stored_batch::plain_records::PlainRecords;
 use crate::log::base::format::stored_batch::record_check::RecordCheck;
 use crate::log::base::format::stored_batch::{MIN_PLAIN_BATCH_BYTES, MISMATCH, Place, StoredBatch};
@@ -47,8 +47,8 @@ impl PlainBatch {
         if available < MIN_PLAIN_BATCH_BYTES as u64 {
             return Ok(None);
         }
-        let mut head = [0; HEAD_BYTES];
-        head.copy_from_slice(reader.view(position, HEAD_BYTES, end)?);
+        let mut head = [0; MAX_HEAD_BYTES];
+        head.copy_from_slice(reader.view(position, MAX_HEAD_BYTES, end)?);
         let Some(tail) = Outline::tail_of(&head).filter(|tail| tail.end <= available) else {
             return Ok(None);
         };
@@ -101,7 +101,7 @@ impl PlainBatch {
     }
 
     const fn position_of(&self, place: Place) -> u64 {
-        self.position + (HEAD_BYTES + place.position) as u64
+        self.position + (self.outline.head_bytes + place.position) as u64
     }
 
     fn verified_bytes<'a>(&self, reader: &'a FrameReader) -> &'a [u8] {

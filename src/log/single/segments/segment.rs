@@ -383,10 +383,10 @@ impl Segment {
         let Some(Range { start, end }) = self.frame_range(files, offset) else { return Ok(None) };
         let n_bytes = end - start;
         // For the last record of a stored batch, the index gives the range of the whole batch.
-        let ends_large_batch = n_bytes > MIN_PLAIN_BATCH_BYTES as u64
+        let ends_batch = n_bytes > MIN_PLAIN_BATCH_BYTES as u64
             && offset > self.base
             && files.index.exact(offset.since(self.base) - 1) == Some(Position(start));
-        if n_bytes > MAX_DIRECT_BYTES || ends_large_batch {
+        if n_bytes > MAX_DIRECT_BYTES || ends_batch {
             return Ok(None);
         }
         SCRATCH.with_borrow_mut(|buffer| {

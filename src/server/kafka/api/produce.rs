@@ -263,7 +263,10 @@ async fn submit_batch(
     let time_rules = log.time_rules();
     let timed_log = time_rules.is_append_time.then(|| log.clone());
     let requires_keys = is_compacted(call, name);
-    if !requires_keys && stored_batches::wants_plain(call, name, bytes) {
+    if !requires_keys
+        && !RecordBatch::is_compressed_in(bytes)
+        && stored_batches::wants_plain(call, name, &batch)
+    {
         batch.prepare_plain();
     }
     // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.

@@ -2,14 +2,15 @@
 //! readers can't tell the difference.
 //!
 //! A compressed batch is stored that way if its topic has its codec or follows its producers, and fetches may be
-//! compressed. An uncompressed one is stored that way if it is large, and its topic has no codec and isn't compacted.
+//! compressed. An uncompressed one is stored that way if it has enough bytes and records, and its topic has no
+//! codec and isn't compacted.
 //!
 //! In both cases, the topic must not have `LogAppendTime`, and all nodes must be able to read the batch. It has to stay
 //! within the limits of the format, and each record needs a timestamp that is at most an hour ahead, and no reserved
 //! header.
 
 use crate::log::{
-    BatchCodec, Change, LogName, MAX_CREATED_BYTES, MIN_PLAIN_BATCH_BYTES, StorableRecords,
+    BatchKind, Change, LogName, MAX_CREATED_BYTES, MIN_PLAIN_BATCH_BYTES, StorableRecords,
     StoredFeature, TimeRules,
 };
 use crate::server::kafka::call::Call;
@@ -17,6 +18,9 @@ use crate::server::kafka::decompressor::StoredCodecs;
 use crate::service::{LogHandle, TopicRules};
 use crate::text::time::now_us;
 use crate::wire::kafka::batch::RecordBatch;
+
+/// A plain batch saves work for each record, and costs some for itself. A small one with few records gains nothing.
+const MIN_SMALL_BATCH_RECORDS: usize = 8;
 
 /// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
 pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
@@ -37,12 +41,13 @@ pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
     if may_store { codecs } else { StoredCodecs::None }
 }
 
-/// Whether a batch is large and uncompressed, and its partition stores such batches as they came. The default log
+/// Whether an uncompressed batch is large enough, and its partition stores such batches as they came. The default log
 /// doesn't, because programs that know no catalog read it, too.
-pub(super) fn wants_plain(call: &Call<'_>, partition: &LogName, batch: &[u8]) -> bool {
-    if batch.len() < MIN_PLAIN_BATCH_BYTES
-        || RecordBatch::is_compressed_in(batch)
-        || partition.is_default()
+pub(super) fn wants_plain(call: &Call<'_>, partition: &LogName, batch: &RecordBatch) -> bool {
+    let kind = BatchKind::of_plain(batch.record_bytes());
+    let has_enough_records =
+        kind == BatchKind::LargePlain || batch.n_records() >= MIN_SMALL_BATCH_RECORDS;
+    if batch.record_bytes() < MIN_PLAIN_BATCH_BYTES || !has_enough_records || partition.is_default()
     {
         return false;
     }
@@ -50,7 +55,15 @@ pub(super) fn wants_plain(call: &Call<'_>, partition: &LogName, batch: &[u8]) ->
     let is_topic_plain = backend.cached_catalog().is_some_and(|catalog| {
         catalog.codec(partition).is_none() && !catalog.time_rules(partition).is_append_time
     });
-    is_topic_plain && backend.may_store(StoredFeature::PLAIN_BATCHES)
+    is_topic_plain && backend.may_store(feature_of(kind))
+}
+
+const fn feature_of(kind: BatchKind) -> StoredFeature {
+    match kind {
+        BatchKind::Compressed => StoredFeature::STORED_BATCHES,
+        BatchKind::LargePlain => StoredFeature::PLAIN_BATCHES,
+        BatchKind::SmallPlain => StoredFeature::SMALL_BATCHES,
+    }
 }
 
 /// Whether the log would take all these records unchanged. If not, they go the usual way, which names the record that
@@ -71,20 +84,23 @@ pub(super) async fn may_store(
         && TopicRules { requires_keys, times, stores_batches: true }.may_store(records, now_us())
         // An append that is about to be rejected must not end the rollback.
         && log.info().refusal.is_none()
-        && mark_catalog(call, records.summary().codec).await
+        && mark_catalog(call, records.summary().kind()).await
 }
 
 /// Makes the catalog say durably that logs have stored batches of this kind. Returns `false` if it can't say so yet.
-async fn mark_catalog(call: &Call<'_>, codec: Option<BatchCodec>) -> bool {
+async fn mark_catalog(call: &Call<'_>, kind: BatchKind) -> bool {
     let backend = &call.set.backend;
-    if backend.cached_catalog().is_some_and(|catalog| catalog.is_marked_for(codec))
+    if backend.cached_catalog().is_some_and(|catalog| catalog.is_marked_for(kind))
         && backend.is_catalog_durable()
     {
         return true;
     }
     let Some(term) = backend.leading_term() else { return false };
-    let mark =
-        if codec.is_some() { Change::MarkCompressedBatches } else { Change::MarkPlainBatches };
+    let mark = match kind {
+        BatchKind::Compressed => Change::MarkCompressedBatches,
+        BatchKind::LargePlain => Change::MarkPlainBatches,
+        BatchKind::SmallPlain => Change::MarkSmallBatches,
+    };
     // The cause of a failure, such as a full disk or a lost quorum, is left for the append to report.
     backend.commit_as_leader(term, mark).await.is_ok()
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::expansion::{decompress, max_frame_bytes};
 use super::kafka_records::KafkaRecords;
 use super::sections::{SectionWriter, Sections};
-use super::{BatchSummary, MAX_EXPANDED_BYTES, MIN_PLAIN_BATCH_BYTES, PLAIN_BYTES, StoredBatch};
+use super::{BatchSummary, MAX_EXPANDED_BYTES, PLAIN_BYTES, StoredBatch};
 use crate::log::base::format::batch_codec::BatchCodec;
 use crate::log::base::format::content::Content;
 use crate::log::base::format::producer::ProducerStamp;
@@ -54,7 +54,7 @@ impl StorableRecords {
         plain: impl AsRef<[u8]> + Send + Sync + 'static,
         base_timestamp_ms: u64,
     ) -> Option<StorableRecords> {
-        if !(MIN_PLAIN_BATCH_BYTES..PLAIN_BYTES.end).contains(&plain.as_ref().len()) {
+        if !PLAIN_BYTES.contains(&plain.as_ref().len()) {
             return None;
         }
         let plain: Arc<dyn AsRef<[u8]> + Send + Sync> = Arc::new(plain);

@@ -89,8 +89,9 @@ impl Sample {
         Sample { compressed, ..Sample::of(produced, None, producer) }
     }
 
-    fn random_plain(random: &mut Random, number: u64) -> Sample {
-        let records = Vec::from_iter((0..200).map(|_| record(random, number, 1)));
+    /// Makes a plain batch whose records take about 700 bytes each.
+    fn random_plain(random: &mut Random, number: u64, n_records: usize) -> Sample {
+        let records = Vec::from_iter((0..n_records).map(|_| record(random, number, 1)));
         let stamp = ProducerStamp { id: [number as u8; 16], epoch: 1, sequence: number as u32 };
         Sample::plain(&records, Some(stamp))
     }

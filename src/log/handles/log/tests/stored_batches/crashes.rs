@@ -31,7 +31,8 @@ fn crash_at_each_call(seed: u64, sync: SyncPolicy) {
     let random = &mut Random::new(seed);
     let mut samples = samples(random, 7);
     samples[0] = Sample::random(random, 0, 110, Some(BatchCodec::Zstd));
-    samples[5] = Sample::random_plain(random, 5);
+    samples[3] = Sample::random_plain(random, 3, 20);
+    samples[5] = Sample::random_plain(random, 5, 200);
     let config = LogConfig { sync, segment_bytes: 6 << 10, ..LogConfig::default() };
     let complete = MemoryDisk::new(true);
     work(&complete, &config, &samples, &mut 0).unwrap();

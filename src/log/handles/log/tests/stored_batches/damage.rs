@@ -30,7 +30,7 @@ impl Original {
         let random = &mut Random::new(1);
         Original::of(&[
             Sample::random(random, 0, 1, None),
-            Sample::random_plain(random, 2),
+            Sample::random_plain(random, 2, 200),
             Sample::random(random, 4, 1, None),
         ])
     }

@@ -68,13 +68,23 @@ fn the_mark_is_written_and_read_as_ever() {
 #[test]
 fn a_plain_batch_and_its_mark_are_written_and_read_as_ever() {
     compare_everywhere("plain-batch-mark", Edit::MarkPlainBatches, Command::MarkPlainBatches);
+    compare_plain_batch("plain-batch", 23);
+}
+
+#[test]
+fn a_small_plain_batch_and_its_mark_are_written_and_read_as_ever() {
+    compare_everywhere("small-batch-mark", Edit::MarkSmallBatches, Command::MarkSmallBatches);
+    compare_plain_batch("small-batch", 5);
+}
+
+fn compare_plain_batch(name: &str, n_records: u8) {
     let record = |number: u8| Produced {
         key: Some(vec![number]),
         value: Some(vec![b'a' + number; 3000]),
         headers: Vec::new(),
         timestamp_ms: FIRST_TIME_MS + u64::from(number * 7 % 23),
     };
-    let sample = Sample::plain(&Vec::from_iter((0..23).map(record)), None);
+    let sample = Sample::plain(&Vec::from_iter((0..n_records).map(record)), None);
     let dir = tempfile::tempdir().unwrap();
     let log = Log::open(dir.path(), LogConfig::default()).unwrap();
     sample.append_to(&log).unwrap();
@@ -82,7 +92,7 @@ fn a_plain_batch_and_its_mark_are_written_and_read_as_ever() {
         all_records(&log).iter().map(|it| &it.value).eq(sample.records.iter().map(|it| &it.value))
     );
     log.close().unwrap();
-    compare("plain-batch", &fs::read(dir.path().join("0.store")).unwrap());
+    compare(name, &fs::read(dir.path().join("0.store")).unwrap());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! A log with stored batches beside one that has the same records one by one.
 
 use super::*;
-use crate::log::base::format::stored_batch::{BatchSummary, StoredFrame};
+use crate::log::base::format::stored_batch::{BatchSummary, MIN_PLAIN_BATCH_BYTES, StoredFrame};
 use crate::log::{CommitPolicy, PackOptions, SyncPolicy};
 
 struct Twins {
@@ -84,10 +84,10 @@ fn plain_batches_give_the_same_records_and_frames_too() {
     let random = &mut Random::new(1);
     // The third batch is older than the others, so its records get headers with their times.
     let samples = [
-        Sample::random_plain(random, 5),
+        Sample::random_plain(random, 5, 200),
         Sample::random(random, 6, 2, None),
-        Sample::random_plain(random, 1),
-        Sample::random_plain(random, 9),
+        Sample::random_plain(random, 1, 200),
+        Sample::random_plain(random, 9, 200),
     ];
     let twins = Twins::of(&samples, &LogConfig::default());
     twins.compare(random, "after the appends");
@@ -118,6 +118,48 @@ fn plain_batches_give_the_same_records_and_frames_too() {
     assert_eq!(verdict(&twins.disks[0]), Verdict::Sound);
     twins.pack(&PackOptions { compress: true, ..PackOptions::default() });
     twins.compare(random, "in a pack");
+}
+
+#[test]
+fn small_plain_batches_give_the_same_records_and_frames_too() {
+    let random = &mut Random::new(1);
+    // The frame's head grows by a byte at 16,384 bytes of records. The smallest batch isn't read in place.
+    let sizes = [600, MIN_PLAIN_BATCH_BYTES, 16_383, 16_384, 16_385, 65_535];
+    let mut samples = Vec::from_iter(sizes.map(plain_batch_of));
+    samples.insert(2, Sample::random(random, 0, 2, None));
+    samples.push(Sample::random_plain(random, 1, 20));
+    let twins = Twins::of(&samples, &LogConfig::default());
+    twins.compare(random, "after the appends");
+
+    let mut scan = twins.mixed.scan(Offset(0)).unwrap();
+    let mut n_in_runs = 0;
+    while scan.next_record().transpose().unwrap().is_some() {
+        let start = scan.position();
+        scan.take_run(twins.mixed.next_offset(), |_| true);
+        n_in_runs += scan.position().since(start);
+    }
+    assert!(n_in_runs >= 5 * 9 + 19, "some batches are EXPANDED: {n_in_runs} records in runs");
+
+    let twins = twins.reopen();
+    twins.compare(random, "after a restart");
+    assert_eq!(verdict(&twins.disks[0]), Verdict::Sound);
+    twins.pack(&PackOptions { compress: true, ..PackOptions::default() });
+    twins.compare(random, "in a pack");
+}
+
+/// A plain batch of ten records that take exactly `n_bytes`.
+fn plain_batch_of(n_bytes: usize) -> Sample {
+    let record = |value_bytes: usize| Produced {
+        value: Some(vec![b'v'; value_bytes]),
+        timestamp_ms: FIRST_TIME_MS,
+        ..Produced::default()
+    };
+    let mut records = vec![record(n_bytes / 12); 10];
+    records[9] = record(n_bytes / 6);
+    records[9] = record(n_bytes / 6 + n_bytes - producer::encode(&records).len());
+    let sample = Sample::plain(&records, None);
+    assert_eq!(sample.compressed.as_ref().unwrap().summary().plain_bytes, n_bytes);
+    sample
 }
 
 #[test]
