@@ -9,7 +9,8 @@ use crate::log::copies::backup::cut::{Decided, StableOffsets};
 use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
-    Baselines, CatalogReader, Frames, LogEntry, LogError, LogId, LogName, LogReader, Offset,
+    Baselines, CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, LogReader,
+    Offset,
 };
 use crate::text::error_class::ErrorClass;
 
@@ -41,7 +42,17 @@ pub(crate) trait Source: Sync {
     fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, BackupError>;
 
     /// The first frames of a range within the log's bounds: at least one, unless the range is empty.
-    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError>;
+    fn frames_as(
+        &self,
+        log: &LogEntry,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, BackupError>;
+
+    /// Like [`Source::frames_as`], with a frame for each record.
+    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError> {
+        self.frames_as(log, range, FrameForm::Expanded)
+    }
 
     /// The saved producer table of a log that has reached `end`. It is empty if there is none.
     fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, BackupError>;

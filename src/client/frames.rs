@@ -4,19 +4,23 @@ use std::ops::Range;
 
 use super::connection::Connection;
 use super::{Client, ClientError};
-use crate::log::{Frames, Offset};
+use crate::log::{FrameForm, Frames, Offset};
 use crate::wire::extended;
 
 impl Client {
     /// The first frames of a range: at least one, unless it is empty or compacted. If a node can't read them from its
     /// disk, they come from another one.
-    pub(crate) async fn frames(&self, range: Range<Offset>) -> Result<Frames, ClientError> {
-        let error = match self.read_frames(range.clone()).await {
+    pub(crate) async fn frames(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, ClientError> {
+        let error = match self.read_frames(range.clone(), form).await {
             Err(error) if ["corrupt", "damaged", "io"].contains(&error.code()) => error,
             result => return result,
         };
         for node in self.each_node() {
-            if let Ok(frames) = node.read_frames(range.clone()).await {
+            if let Ok(frames) = node.read_frames(range.clone(), form).await {
                 return Ok(frames);
             }
         }
@@ -25,11 +29,15 @@ impl Client {
 
     /// The saved producer table of a log that has reached `end`. It is empty if the server has none, or is too old.
     pub(crate) async fn saved_producers(&self, end: Offset) -> Result<Vec<u8>, ClientError> {
-        Ok(self.request_frames(end..end, true).await?.producers.into())
+        Ok(self.request_frames(end..end, FrameForm::Expanded, true).await?.producers.into())
     }
 
-    async fn read_frames(&self, range: Range<Offset>) -> Result<Frames, ClientError> {
-        let response = self.request_frames(range, false).await?;
+    async fn read_frames(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, ClientError> {
+        let response = self.request_frames(range, form, false).await?;
         Ok(Frames {
             bytes: response.frames.into(),
             next: Offset(response.next_offset),
@@ -39,6 +47,7 @@ impl Client {
             purged_to: Offset(response.purged_to),
             lost_to: Offset(response.lost_to),
             highest_transaction: response.highest_number,
+            has_batches: response.has_batches,
             is_compressed: response.compressed,
             needs_compression: response.from_batches,
             count: response.counted_bytes,
@@ -50,6 +59,7 @@ impl Client {
     async fn request_frames(
         &self,
         range: Range<Offset>,
+        form: FrameForm,
         with_producers: bool,
     ) -> Result<extended::ReadFramesResponse, ClientError> {
         let call = |mut connection: Connection| async move {
@@ -62,6 +72,7 @@ impl Client {
                 accepts_compacted: true,
                 with_producers,
                 accepts_transactions: true,
+                accepts_batches: form == FrameForm::WholeBatches,
             };
             connection.logs.read_frames(request).await.map_err(Connection::explain)
         };

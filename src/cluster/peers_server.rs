@@ -20,7 +20,7 @@ use super::requests::peer_copy::record_lost;
 use super::runtime::machine::{now_us, spawn_blocking};
 use crate::cluster::requests::{bucket, truncation};
 use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
-use crate::log::{Log, LogError, LogId, Offset};
+use crate::log::{FrameForm, Log, LogError, LogId, Offset};
 use crate::service::{Record, ServiceError};
 use crate::wire::peers::peers_server::Peers;
 use crate::wire::peers::{self, Done, Route, entry};
@@ -264,7 +264,9 @@ impl Peers for PeersService {
         }
         let is_old = request.route.is_some_and(|route| route.highest_protocol < TOPICS_PROTOCOL);
         let read = move |log: &Log| {
-            log.read_frames(Offset(request.start)..Offset(request.end)).map(peers::Frames::from)
+            let range = Offset(request.start)..Offset(request.end);
+            log.read_frames_as(range, FrameForm::accepted(request.accepts_batches))
+                .map(peers::Frames::from)
         };
         let frames = match self.read(request.route, request.log, read).await {
             Ok(frames) if is_old && frames.compacted_to > 0 => {

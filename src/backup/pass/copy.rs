@@ -9,7 +9,7 @@ use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::{Copied, Outcome};
 use crate::log::copies::backup::LogCopy;
-use crate::log::{Cursor, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
+use crate::log::{Cursor, FrameForm, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::text::time::now_us;
 
 /// The copy of a compacted log fails once it has been extended this often without coming closer to being whole.
@@ -248,7 +248,7 @@ impl BackupPass<'_> {
             let (sender, received) = mpsc::sync_channel(0);
             scope.spawn(move || {
                 while from < end {
-                    let mut frames = source.frames(log, from..end);
+                    let mut frames = source.frames_as(log, from..end, FrameForm::WholeBatches);
                     let stops = frames.as_mut().is_ok_and(|it| it.stop_at_transaction(next_number));
                     let next = frames.as_ref().map_or(end, Frames::end);
                     let is_empty = stops && next == from;
@@ -276,6 +276,9 @@ impl BackupPass<'_> {
                         offsets: first..frames.purged_to,
                         backup: self.path.to_owned(),
                     });
+                }
+                if frames.has_batches {
+                    self.own(self.backup.mark_batches())?;
                 }
                 match copy.append(&frames) {
                     Err(LogError::EntryRefused { reason, .. }) => {

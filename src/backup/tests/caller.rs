@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::backup::{BackupError, Bounds, Cut, Observer, Source, SourceError};
 use crate::log::copies::backup::outcomes::SourceOutcomes;
-use crate::log::{CatalogReader, Frames, LogEntry, LogError, LogId, LogName, Offset};
+use crate::log::{CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::error_class::ErrorClass;
 
 /// An undamaged directory without evicted records. Each call sees it as it is at that moment.
@@ -68,8 +68,13 @@ impl Source for Directory {
         SourceOutcomes::read(&self.0, log, end).map_err(of_source)
     }
 
-    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError> {
-        self.0.read(log).and_then(|log| log.frames(range)).map_err(of_source)
+    fn frames_as(
+        &self,
+        log: &LogEntry,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, BackupError> {
+        self.0.read(log).and_then(|log| log.frames_as(range, form)).map_err(of_source)
     }
 
     fn saved_producers(&self, log: &LogEntry, _: Offset) -> Result<Vec<u8>, BackupError> {

@@ -13,7 +13,7 @@ use crate::backup::{
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::backup::test_source::{TestSource, describe};
-use crate::log::{CatalogReader, Frames, LogEntry, LogId, LogName, Offset};
+use crate::log::{CatalogReader, FrameForm, Frames, LogEntry, LogId, LogName, Offset};
 
 /// A source that changes before each read of one log's records.
 struct Busy<'a> {
@@ -57,11 +57,16 @@ impl Source for Busy<'_> {
         self.dir.outcomes(log, end)
     }
 
-    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError> {
+    fn frames_as(
+        &self,
+        log: &LogEntry,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, BackupError> {
         if log.name.as_str() == self.log {
             (self.change)(self.n_reads.fetch_add(1, Ordering::Relaxed));
         }
-        self.dir.frames(log, range)
+        self.dir.frames_as(log, range, form)
     }
 
     fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, BackupError> {

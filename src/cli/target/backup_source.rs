@@ -10,7 +10,7 @@ use crate::backup::{BackupError, Bounds, Cut, Source};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
-use crate::log::{CatalogReader, Frames, LogEntry, LogError, LogId, LogName, Offset};
+use crate::log::{CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, Offset};
 
 impl Target {
     /// A directory as `reader` shows it. As a source, it begins the `undeleted` logs at the given offsets.
@@ -133,8 +133,13 @@ impl Source for Target {
         }
     }
 
-    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError> {
-        let mut frames = Target::frames(self, log, range)?;
+    fn frames_as(
+        &self,
+        log: &LogEntry,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, BackupError> {
+        let mut frames = Target::frames_as(self, log, range, form)?;
         if self.undeleted_start(log).is_some() {
             // The restore has checked that the deleted records need none of the purged markers, or accepts that.
             frames.purged_to = Offset(0);

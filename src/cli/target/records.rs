@@ -10,7 +10,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::{reporting::exit::Exit, system::blocking_client::resolve_on_server};
 #[cfg(feature = "program")]
 use crate::client::FullStatus;
-use crate::log::{Frames, LogEntry, LogError, LogSummary, Offset, ReadStop};
+use crate::log::{FrameForm, Frames, LogEntry, LogError, LogSummary, Offset, ReadStop};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadRange, resolve_in_directory};
 use crate::text::time::now_us;
@@ -116,16 +116,27 @@ impl Target {
 
     /// The first frames of a range within the bounds: at least one, unless the range is empty.
     pub(crate) fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, Failure> {
+        self.frames_as(log, range, FrameForm::Expanded)
+    }
+
+    /// Like [`Target::frames`], in either form.
+    pub(crate) fn frames_as(
+        &self,
+        log: &LogEntry,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, Failure> {
         match self {
             Target::Directory(dir) => {
                 let reader = dir.reader(log)?;
                 let offset = range.start;
-                let frames = reader.frames(range)?;
+                let frames = reader.frames_as(range, form)?;
                 // A node's packs leave out truncated records, which a copy must not take for compacted ones.
-                let is_first_there =
-                    frames.records().flatten().next().is_some_and(|it| it.offset == offset);
-                let lowest =
-                    if is_first_there { offset } else { dir.catalog()?.trimmed_to(log)? };
+                let lowest = if frames.begin_with(offset) {
+                    offset
+                } else {
+                    dir.catalog()?.trimmed_to(log)?
+                };
                 if offset < lowest {
                     return Err(LogError::OutOfRange {
                         offset,
@@ -137,7 +148,7 @@ impl Target {
                 Ok(frames)
             }
             #[cfg(feature = "program")]
-            Target::Server(server) => server.call(server.of(log).frames(range)),
+            Target::Server(server) => server.call(server.of(log).frames(range, form)),
         }
     }
 }

@@ -11,7 +11,9 @@ use crate::cluster::member::request::Request;
 use crate::cluster::requests::router::{Reply, Submission};
 use crate::cluster::requests::{change_router, peer_copy, truncation};
 use crate::log::node::replica::AppliedLog;
-use crate::log::{CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset};
+use crate::log::{
+    CommittedLog, Durability, FrameForm, Frames, Log, LogError, LogId, LogName, Offset,
+};
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
     Append, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, Evicted, LogDetails,
@@ -174,6 +176,17 @@ impl LocalCopy for ClusterLog {
         Frontend::blocking(read).await
     }
 
+    async fn frames_as(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, ServiceError> {
+        self.read_barrier(Some(range.start)).await?;
+        let wanted = range.clone();
+        let local = self.with_records(move |log| log.readable_frames(wanted, form)).await;
+        reads::frames(self, range, local).await
+    }
+
     fn blocking_with_records(
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<(), LogError>,
@@ -267,10 +280,7 @@ impl CommitLog for ClusterLog {
     }
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
-        self.read_barrier(Some(range.start)).await?;
-        let wanted = range.clone();
-        let local = self.with_records(move |log| log.readable_frames(wanted)).await;
-        reads::frames(self, range, local).await
+        self.frames_as(range, FrameForm::Expanded).await
     }
 
     async fn saved_producers(&self) -> Result<Vec<u8>, ServiceError> {

@@ -81,7 +81,8 @@ impl Member {
 
     /// Copies all logs. Returns the snapshot without the records that the cluster has removed meanwhile.
     async fn copy_all(&self, mut snapshot: Checkpoint, leader: u64) -> Result<Checkpoint, Status> {
-        let source = Source { peer: leader, next_index: snapshot.next_index() };
+        let accepts_batches = snapshot.catalog.has_compressed_batches;
+        let source = Source { peer: leader, next_index: snapshot.next_index(), accepts_batches };
         if source.next_index <= self.consensus.visible().borrow().next_index {
             return Ok(snapshot);
         }

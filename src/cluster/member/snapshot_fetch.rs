@@ -31,6 +31,8 @@ pub(super) struct Source {
     pub(super) peer: u64,
     /// The index after the snapshot.
     pub(super) next_index: u64,
+    /// Whether the snapshot's catalog has the mark for compressed batches, without which no log may get one.
+    pub(super) accepts_batches: bool,
 }
 
 impl Source {
@@ -40,6 +42,7 @@ impl Source {
             start: range.start.0,
             end: range.end.0,
             snapshot_next_index: Some(self.next_index),
+            accepts_batches: self.accepts_batches,
             ..FramesRequest::default()
         }
     }
@@ -59,6 +62,7 @@ impl From<Frames> for peers::Frames {
             lost_to: frames.lost_to.0,
             compressed: frames.is_compressed || frames.needs_compression,
             counted_bytes: frames.count,
+            has_batches: frames.has_batches,
             producers: Default::default(),
             unconfirmed_tag: None,
         }
@@ -77,6 +81,7 @@ impl From<peers::Frames> for Frames {
             lost_to: Offset(frames.lost_to),
             is_compressed: frames.compressed,
             count: frames.counted_bytes,
+            has_batches: frames.has_batches,
             ..Frames::default()
         }
     }
@@ -233,7 +238,7 @@ mod tests {
             ..peers::NodeInfo::default()
         };
         member.links.peer_table.note_gossip(peer.clone());
-        let source = &mut Source { peer: peer.id, next_index: 1 };
+        let source = &mut Source { peer: peer.id, next_index: 1, accepts_batches: false };
         let mut fetch = Box::pin(member.fetch(source, LogId::default(), Offset(0)..Offset(1)));
         assert!((&mut fetch).now_or_never().is_none(), "it waits for an available peer");
         let unavailable_reason = "its disk hasn't finished a write for 3 s".to_owned();

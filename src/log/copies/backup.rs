@@ -8,6 +8,7 @@
 //!   has reached the successors of all records that its source had removed. `receiver` explains this.
 //! - A new log is marked until its whole topic is copied. `unfinished` explains this.
 //! - A log with transactions is marked as a backup's in its file `outcomes`. `outcomes` explains that file.
+//! - The catalog has the mark for compressed batches before any log has such a batch.
 
 #[cfg(feature = "program")]
 mod bucket_copy;
@@ -27,7 +28,7 @@ mod unfinished;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use self::kept_ids::KeptIds;
 pub(crate) use self::log_copy::LogCopy;
@@ -59,6 +60,9 @@ pub(crate) struct BackupDir {
     pub(crate) compresses: bool,
     /// Whether opening the backup has created its default log.
     pub(crate) is_new: bool,
+    /// Whether this process has written the mark for compressed batches. A mark that a killed process has left
+    /// may not be durable, so each process writes it once.
+    has_marked_batches: AtomicBool,
 }
 
 /// The configuration of a copy. A copy starts a new segment wherever its source does. Its own limit on the segment size
@@ -102,7 +106,8 @@ impl BackupDir {
         if default.append_offset() == Offset(0) && logs.list()?.n_named() == 0 {
             default.dir().mark_incomplete()?;
         }
-        Ok(BackupDir { default, logs, compresses: false, is_new })
+        let has_marked_batches = AtomicBool::new(false);
+        Ok(BackupDir { default, logs, compresses: false, is_new, has_marked_batches })
     }
 
     /// Leaves the id out of a catalog that is created from now on. A backup needs none, because a restore gets a new
@@ -194,6 +199,15 @@ impl BackupDir {
             return Ok(());
         }
         self.logs.catalog().file.update(|catalog| catalog.baselines = baselines)
+    }
+
+    /// Makes the catalog say durably that logs have compressed batches. Call this before appending such a batch.
+    pub(crate) fn mark_batches(&self) -> Result<(), LogError> {
+        if !self.has_marked_batches.load(Ordering::Acquire) {
+            self.logs.catalog().file.update(|catalog| catalog.has_compressed_batches = true)?;
+            self.has_marked_batches.store(true, Ordering::Release);
+        }
+        Ok(())
     }
 
     /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error.

@@ -10,9 +10,11 @@
 //! 2. A copy is *whole* only once it reaches the highest `compacted_to` in it. Before that, a key may have neither its
 //!    old value nor its new one.
 
+use std::iter;
 use std::sync::Arc;
 
 use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::format::stored_batch::StoredFrame;
 use crate::log::base::format::{frame, pack::split_frame, record::TYPE_LOST};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::handles::log::Log;
@@ -25,24 +27,59 @@ use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
 
+/// The frames in `bytes`, up to the first one whose length is wrong. Nothing else is verified.
+fn each_frame(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    iter::from_fn(move || {
+        let frame;
+        (frame, bytes) = split_frame(bytes).ok()?;
+        Some(frame)
+    })
+}
+
+/// The length of frames before compression. A whole batch counts with that of its records.
+fn plain_bytes(bytes: &[u8]) -> u64 {
+    let of_frame = |frame: &[u8]| {
+        StoredFrame::decode(frame).map_or(frame.len(), |it| it.batch.summary.plain_bytes) as u64
+    };
+    each_frame(bytes).map(of_frame).sum()
+}
+
 impl Frames {
     /// The number of records in verified frames that were requested from `start` on.
     pub(crate) fn n_records(&self, start: Offset) -> u64 {
+        let in_frame = |frame: &[u8]| {
+            StoredFrame::decode_verified(frame).map_or(1, |it| it.batch.summary.n_records)
+        };
         match self.compacted_to {
             Offset(0) => self.next.since(start),
-            _ => self.records().count() as u64 + self.end().since(self.next),
+            _ => each_frame(&self.bytes).map(in_frame).sum::<u64>() + self.end().since(self.next),
         }
     }
 
-    /// The tag of the record just before their end, unless that was removed or lost.
-    pub(in crate::log) fn last_tag(&self) -> Option<u64> {
-        let (mut last, mut rest) = split_frame(&self.bytes).ok()?;
-        while !rest.is_empty() {
-            (last, rest) = split_frame(rest).ok()?;
+    /// Whether the first of these verified frames has the record at `offset`, and not a later one or a tombstone.
+    pub(crate) fn begin_with(&self, offset: Offset) -> bool {
+        match each_frame(&self.bytes).next().and_then(StoredFrame::decode_verified) {
+            Some(stored) => stored.batch.offset == offset,
+            None => self.records().next().flatten().is_some_and(|it| it.offset == offset),
         }
-        let record = frame::decode(last).ok()?;
-        (record.offset.next() == self.end() && record.record_type != TYPE_LOST)
-            .then(|| record.tag())
+    }
+
+    /// The tag of the record just before their end, unless that was removed or lost. Rejects the frames if they end
+    /// with a whole batch that can't be expanded, since the next response could then not be checked.
+    pub(in crate::log) fn last_tag(&self) -> Result<Option<u64>, LogError> {
+        let tag_of_last = |bytes: &[u8]| {
+            let record = frame::decode(each_frame(bytes).last()?).ok()?;
+            (record.offset.next() == self.end() && record.record_type != TYPE_LOST)
+                .then(|| record.tag())
+        };
+        let Some(stored) = each_frame(&self.bytes).last().and_then(StoredFrame::decode) else {
+            return Ok(tag_of_last(&self.bytes));
+        };
+        let expansion = stored.expand().map_err(|reason| {
+            let reason = format!("record {} can't be read: {reason}", stored.batch.offset);
+            LogError::EntryRefused { index: 0, reason }
+        })?;
+        Ok(tag_of_last(&expansion.frames))
     }
 
     /// Drops the first frame whose transaction has `number` or a higher one, and all frames after it. Returns whether
@@ -53,13 +90,14 @@ impl Frames {
         }
         let mut rest = &self.bytes[..];
         while let Ok((bytes, after)) = split_frame(rest) {
-            // A damaged frame stays, so that the copy rejects it.
+            // A damaged frame stays, so that the copy rejects it. A whole batch belongs to no transaction.
             if let Some(record) = frame::decode(bytes).ok().filter(|it| it.transaction() >= number)
             {
                 self.next = record.offset;
                 self.lost_to = Offset(0);
                 let n_kept = self.bytes.len() - rest.len();
-                self.count = self.count.map(|it| share(it, n_kept as u64, self.bytes.len() as u64));
+                let kept_bytes = plain_bytes(&self.bytes[..n_kept]);
+                self.count = self.count.map(|it| share(it, kept_bytes, plain_bytes(&self.bytes)));
                 self.bytes.truncate(n_kept);
                 self.blocks.retain(|block| block.frames.end <= n_kept);
                 return true;

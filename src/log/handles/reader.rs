@@ -30,6 +30,7 @@ use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::opening::segment_state::CleanSegment;
 use crate::log::single::reading::ends::Ends;
+use crate::log::single::reading::frames::{FrameForm, Frames};
 use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
@@ -193,11 +194,17 @@ impl LogReader {
     }
 
     /// The first frames of a range. They come with the compressed blocks that hold them, for a backup.
-    pub(crate) fn frames(
+    pub(crate) fn frames(&self, range: std::ops::Range<Offset>) -> Result<Frames, LogError> {
+        self.frames_as(range, FrameForm::Expanded)
+    }
+
+    /// Like [`LogReader::frames`], in either form.
+    pub(crate) fn frames_as(
         &self,
         range: std::ops::Range<Offset>,
-    ) -> Result<crate::log::single::reading::frames::Frames, LogError> {
-        crate::log::single::reading::frames::Frames::read_with_blocks(&self.view, range)
+        form: FrameForm,
+    ) -> Result<Frames, LogError> {
+        Frames::read_with_blocks(&self.view, range, form)
     }
 
     /// What each segment counts towards a size limit.

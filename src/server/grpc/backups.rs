@@ -13,7 +13,8 @@ use super::status::status;
 use super::target;
 use crate::log::copies::backup::kept_ids::KeptId;
 use crate::log::{
-    Baselines, Catalog, CursorStatus, Frames, LogEntry, LogName, Offset, TransactionOutcome,
+    Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogName, Offset,
+    TransactionOutcome,
 };
 use crate::server::admission::{Action, Caller};
 use crate::service::LogHandle;
@@ -141,7 +142,8 @@ pub(super) async fn frames(
     let message = request.get_ref();
     let (name, log) = consumed(service, &request, (&message.log, &message.log_id)).await?;
     let read = || async {
-        let frames = log.frames(Offset(message.offset)..Offset(message.end_offset)).await?;
+        let range = Offset(message.offset)..Offset(message.end_offset);
+        let frames = log.frames_as(range, FrameForm::accepted(message.accepts_batches)).await?;
         let table = if message.with_producers { log.saved_producers().await? } else { Vec::new() };
         Ok((frames, table))
     };
@@ -161,6 +163,7 @@ pub(super) async fn frames(
         highest_number: frames.highest_transaction,
         compressed: frames.is_compressed,
         from_batches: frames.needs_compression,
+        has_batches: frames.has_batches,
         counted_bytes: frames.count,
         segment_offset: frames.segment.map(|base| base.0),
     })

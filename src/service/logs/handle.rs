@@ -11,7 +11,7 @@ use super::bucket::evicted::Attempt;
 use super::cold_reads;
 use super::reads::LocalCopy;
 use crate::bucket::Access;
-use crate::log::{Frames, LogError, LogId, Scan, TimeRules};
+use crate::log::{FrameForm, Frames, LogError, LogId, Scan, TimeRules};
 use crate::service::{
     Append, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
     Offset, PendingAppend, Producer, Receipt, Record, ScanLimits, ServiceError,
@@ -112,6 +112,18 @@ impl LogHandle {
         self.copy.as_ref().and_then(|copy| copy.first_local()).unwrap_or_else(|| self.info().lowest)
     }
 
+    /// See [`LocalCopy::frames_as`]. A log without a copy has only expanded frames.
+    pub(crate) fn frames_as(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> BoxFuture<'_, Result<Frames, ServiceError>> {
+        match &self.copy {
+            Some(copy) => copy.frames_as(range, form),
+            None => self.log.frames(range),
+        }
+    }
+
     /// See [`LocalCopy::first_lost`].
     pub(crate) fn first_lost(&self) -> Option<Offset> {
         self.copy.as_ref()?.first_lost()
@@ -168,11 +180,17 @@ impl fmt::Debug for LogHandle {
 
 type ScanWork = Box<dyn FnOnce(Scan) -> Result<(), LogError> + Send>;
 
-/// [`LocalCopy`] as a trait object, for what Kafka's handlers need beyond [`CommitLog`].
+/// [`LocalCopy`] as a trait object, for what handlers need beyond [`CommitLog`].
 trait AnyCopy: Send + Sync {
     fn submit_append(&self, append: Append) -> BoxFuture<'_, Result<PendingAppend, ServiceError>>;
 
     fn meter(&self) -> &Meter;
+
+    fn frames_as(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> BoxFuture<'_, Result<Frames, ServiceError>>;
 
     fn blocking_scan(
         &self,
@@ -201,6 +219,14 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn meter(&self) -> &Meter {
         LocalCopy::meter(self)
+    }
+
+    fn frames_as(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> BoxFuture<'_, Result<Frames, ServiceError>> {
+        Box::pin(LocalCopy::frames_as(self, range, form))
     }
 
     fn blocking_scan(

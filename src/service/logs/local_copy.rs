@@ -1,7 +1,9 @@
 //! The copy of a log that a server reads, as both backends offer it.
 
+use std::ops::Range;
+
 use super::bucket::evicted::Evicted;
-use crate::log::{CommittedLog, LogError, Offset};
+use crate::log::{CommittedLog, FrameForm, Frames, LogError, Offset};
 use crate::service::{Append, Chunk, Meter, PendingAppend, ScanLimits, ServiceError};
 
 /// The copy of a log that a server reads. The defaults are those of a standalone server.
@@ -39,6 +41,13 @@ pub(crate) trait LocalCopy: Sync {
 
     /// Like [`LocalCopy::blocking_with_records`], but never waits. Does nothing unless the log can be read at once.
     fn try_with_records(&self, work: impl FnOnce(&CommittedLog));
+
+    /// Like `CommitLog::frames`, in either form.
+    fn frames_as(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> impl Future<Output = Result<Frames, ServiceError>> + Send;
 
     /// Waits until the end of this copy isn't stale, unless it has the record at `offset`.
     fn read_barrier(

@@ -20,7 +20,7 @@ use self::pool::Job;
 use self::slot::Slot;
 use self::storage::Storage;
 use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
-use crate::log::{CommittedLog, Frames, Log, LogError, Offset, max_segment_bytes};
+use crate::log::{CommittedLog, FrameForm, Frames, Log, LogError, Offset, max_segment_bytes};
 use crate::service::Evicted;
 use crate::service::logs::reads::{self, LocalCopy};
 use crate::service::logs::stats::figures;
@@ -172,6 +172,17 @@ impl LocalCopy for LocalLog {
         self.with_log(move |log| work(&log.appended())).await
     }
 
+    async fn frames_as(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, ServiceError> {
+        // A backup takes only committed records, also from a log whose owner commits them itself.
+        let wanted = range.clone();
+        let local = self.with_log(move |log| log.committed().readable_frames(wanted, form)).await;
+        reads::frames(self, range, local).await
+    }
+
     fn blocking_with_records(
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<(), LogError>,
@@ -207,10 +218,7 @@ impl CommitLog for LocalLog {
     }
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
-        // A backup takes only committed records, also from a log whose owner commits them itself.
-        let wanted = range.clone();
-        let local = self.with_log(move |log| log.committed().readable_frames(wanted)).await;
-        reads::frames(self, range, local).await
+        self.frames_as(range, FrameForm::Expanded).await
     }
 
     async fn saved_producers(&self) -> Result<Vec<u8>, ServiceError> {

@@ -32,6 +32,7 @@
 //! - `fetch_sessions`: incremental fetches beside full ones; lost sessions, their memory, turns and the ACL
 //! - `compressed_fetches`: who gets which codec, and which of the producers' batches are sent again
 //! - `stored_batches`, `stored_fetches`: a batch that is stored as it came gives every reader the same records
+//! - `copied_batches`: backups, restores and snapshots keep compressed batches whole
 //! - `plain_batches`: the same for large batches without compression; their damage, and the size of their copies
 //! - `sizes`: requests above the limit of the server, and records above that of their topic
 //! - `batches`: record batches with each codec, and damaged ones
@@ -48,6 +49,7 @@ mod compressed_fetches;
 mod conformance;
 mod consumer_protocol;
 mod coordinator;
+mod copied_batches;
 mod definitions;
 mod deletions;
 mod fetch_sessions;

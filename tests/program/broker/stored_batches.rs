@@ -78,7 +78,7 @@ fn every_interface_and_a_backup_have_the_same_records_as_without_stored_batches(
         let scratch = tempfile::tempdir().expect("a directory");
         let copy = scratch.path().join("copy");
         run_in(&dir, &format!("backup {}", copy.display()));
-        assert!(!has_stored_batches(&copy), "a COPY has stored batches");
+        assert!(!has_stored_batches(&copy), "a COPY has batches that are too small for a pack");
         assert!(!run_in(&copy, "info").contains("compressed batches"), "a COPY has the mark");
         let read = format!("read --offset 5: --log {TOPIC} --output json");
         let http = |path: &str| {

@@ -23,6 +23,13 @@ impl BatchCodec {
         }
     }
 
+    /// Whether a batch with this many bytes before compression takes no more space than its records would in the
+    /// compressed blocks of a pack. Snappy and lz4 compress less than zstd does, and a small batch has too little to
+    /// work with.
+    pub(crate) const fn is_compact(self, plain_bytes: usize) -> bool {
+        matches!(self, BatchCodec::Zstd | BatchCodec::Gzip) && plain_bytes >= 8 << 10
+    }
+
     pub(crate) fn with_name(name: &str) -> Option<BatchCodec> {
         BatchCodec::ALL.into_iter().find(|codec| codec.name().eq_ignore_ascii_case(name))
     }

@@ -1,7 +1,7 @@
 //! A stored batch: one frame with the records of a Kafka producer, as they came.
 //! `docs/internals/format-batches.md` specifies it.
 //!
-//! The frame *expands* to exactly the frames that its records would have had one by one. Readers and copies get those.
+//! The frame *expands* to exactly the frames that its records would have had one by one. Readers get those.
 //!
 //! A *plain batch* is a stored batch without a codec, so its "compressed" records are the plain ones. Its frame lists
 //! `sections`, with which a reader needs only a part of it.
@@ -156,6 +156,17 @@ impl StoredBatch {
     /// The time of the last record in the log, from which the log's time continues.
     pub(in crate::log) fn last_timestamp_us(&self) -> u64 {
         self.timestamp_us.max(self.summary.max_timestamp_ms * 1000)
+    }
+
+    /// Whether a pack keeps the batch whole. See [`BatchCodec::is_compact`].
+    pub(in crate::log) fn is_compact(&self) -> bool {
+        self.summary.codec.is_some_and(|codec| codec.is_compact(self.summary.plain_bytes))
+    }
+
+    /// Whether a copy may take the batch whole. A copy has to find the transactions in its frames, and looks for them
+    /// only in those of records.
+    pub(in crate::log) fn is_copied_whole(&self) -> bool {
+        self.is_compact() && self.transaction == 0
     }
 
     /// Returns the frame in three parts, so that the records in the middle aren't copied.

@@ -134,7 +134,7 @@ impl LogCopy {
         if frames.compacted_to > Offset(0) {
             self.packed_from.get_or_insert(self.receiver.next());
         }
-        self.last_tag = frames.last_tag();
+        self.last_tag = frames.last_tag()?;
         self.merge_from = frames.count.and(frames.segment).or(self.merge_from);
         self.receiver.append(frames)
     }

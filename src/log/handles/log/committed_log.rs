@@ -8,7 +8,7 @@ use super::tailing_readers::TailingReaders;
 use crate::log::base::format::record::Record;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::ends::Ends;
-use crate::log::single::reading::frames::Frames;
+use crate::log::single::reading::frames::{FrameForm, Frames};
 use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
@@ -30,13 +30,17 @@ pub struct CommittedLog {
 impl CommittedLog {
     /// The first frames of a range.
     pub(crate) fn frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
-        Frames::read(&self.view, range)
+        Frames::read(&self.view, range, FrameForm::Expanded)
     }
 
     /// Like [`CommittedLog::frames`] for a client, which gets no deleted records.
-    pub(crate) fn readable_frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
+    pub(crate) fn readable_frames(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, LogError> {
         self.view.check_start(range.start)?;
-        self.frames(range)
+        Frames::read(&self.view, range, form)
     }
 
     /// Records that belong to no open log, and to which none is added.

@@ -7,7 +7,7 @@ use crate::log::base::system::fs::Access;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::handles::log::Log;
 use crate::log::handles::producers::transfer;
-use crate::log::single::reading::frames::Frames;
+use crate::log::single::reading::frames::{FrameForm, Frames};
 use crate::log::single::segments::index::Index;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
@@ -31,7 +31,16 @@ impl Log {
 
     /// The first frames of a range, whether they are committed or not.
     pub(crate) fn read_frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
-        Frames::read(&self.view, range)
+        self.read_frames_as(range, FrameForm::Expanded)
+    }
+
+    /// Like [`Log::read_frames`], in either form.
+    pub(crate) fn read_frames_as(
+        &self,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, LogError> {
+        Frames::read(&self.view, range, form)
     }
 
     /// The saved producer table, for a copy of this log. Empty if there is none.

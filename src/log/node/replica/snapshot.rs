@@ -28,7 +28,7 @@ use crate::log::copies::receiver::Receiver;
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
 use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
-use crate::log::single::reading::frames::Frames;
+use crate::log::single::reading::frames::{FrameForm, Frames};
 
 /// The records of one log that are being copied.
 #[derive(Debug)]
@@ -339,7 +339,8 @@ fn append_rest(copy: &LogCopy, log: Log) -> Result<(), LogError> {
     let mut own = Receiver::new(Arc::new(log));
     own.layout = copy.receiver.layout;
     while own.next() < copy.offsets.end {
-        own.append(&copy.receiver.log.read_frames(own.next()..copy.offsets.end)?)?;
+        let rest = own.next()..copy.offsets.end;
+        own.append(&copy.receiver.log.read_frames_as(rest, FrameForm::WholeBatches)?)?;
     }
     own.end_pack()?;
     own.log.close()

@@ -1,6 +1,7 @@
 //! Writes the frames of another log into a pack.
 //!
 //! Frames are encoded and compressed anew, unless they come with a compressed block that the pack can take as it is.
+//! A whole stored batch becomes a block of its own, in which the producer's bytes stay as they are.
 
 use std::io;
 use std::path::Path;
@@ -9,7 +10,8 @@ use crate::log::base::format::frame::{self, BatchFields, MAX_OVERHEAD_BYTES, Sta
 use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::format::pack::split_frame;
 use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::types::LogError;
+use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::segments::pack::writer::PackWriter;
 
@@ -52,6 +54,11 @@ impl FrameCopy<'_> {
     fn encode_again(&mut self, mut rest: &[u8]) -> Result<(), LogError> {
         let mut encoded = Vec::new();
         while !rest.is_empty() {
+            if let Some(stored) = self.batch_at(rest) {
+                self.put_batch(&stored)?;
+                rest = &rest[stored.bytes.len()..];
+                continue;
+            }
             let record = self.decode_first(rest, self.source == FrameSource::Own)?;
             encoded.resize((record.frame_bytes + MAX_OVERHEAD_BYTES) as usize, 0);
             let stamp = self.stamp(&record);
@@ -62,6 +69,38 @@ impl FrameCopy<'_> {
             rest = &rest[record.frame_bytes as usize..];
         }
         Ok(())
+    }
+
+    /// The whole stored batch with which `bytes` begin. Any other batch, and a damaged one, is left to
+    /// [`FrameCopy::decode_first`], which rejects it.
+    #[inline]
+    fn batch_at<'b>(&self, bytes: &'b [u8]) -> Option<StoredFrame<'b>> {
+        if !self.frames.has_batches {
+            return None;
+        }
+        let (frame, _) = split_frame(bytes).ok()?;
+        StoredFrame::decode(frame).filter(|stored| stored.batch.is_copied_whole())
+    }
+
+    /// Adds a stored batch, with the header fields that its first record would get.
+    fn put_batch(&mut self, stored: &StoredFrame<'_>) -> Result<(), LogError> {
+        let own = stored.batch;
+        let head = &self.writer.head;
+        if own.timestamp_us < head.last_timestamp_us
+            || own.offset < head.end
+            || own.end() > self.frames.next
+        {
+            return Err(out_of_order(own.offset));
+        }
+        let batch = StoredBatch {
+            unsynced: self.unsynced(own.offset, own.unsynced),
+            raft_index: self.raft_index(own.raft_index),
+            ..own
+        };
+        let bytes: Vec<u8> = batch.encode(stored.compressed, stored.sections).concat();
+        self.ends_batch = true;
+        let written = self.writer.put_batch(&StoredFrame { batch, bytes: &bytes, ..*stored });
+        written.map_err(|error| write_failed(self.path, error))
     }
 
     /// Adds the frames of one block. This process has verified them, after it had decompressed them from `compressed`.
@@ -89,7 +128,6 @@ impl FrameCopy<'_> {
         bytes: &'b [u8],
         is_checked: bool,
     ) -> Result<RecordRef<'b>, LogError> {
-        let rejected = |reason: String| LogError::EntryRefused { index: 0, reason };
         let record = split_frame(bytes).and_then(|(it, _)| frame::decode_with(it, is_checked));
         let record =
             record.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
@@ -101,33 +139,49 @@ impl FrameCopy<'_> {
         let is_older = record.record_type != TYPE_LOST
             && record.timestamp_us.is_some_and(|time| time < head.last_timestamp_us);
         if is_older || !(head.end..self.frames.next).contains(&record.offset) {
-            return Err(rejected(format!("record {} is out of order", record.offset)));
+            return Err(out_of_order(record.offset));
         }
         self.ends_batch = !record.batch().has_more;
         Ok(record)
     }
 
     /// Returns the header fields for a record that is encoded anew.
-    ///
-    /// The field `unsynced` says how many records before it weren't durable yet when it was written to the source. It
-    /// becomes 0, since a pack is synced before it is used. But the blocks that are copied keep theirs, so the records
-    /// around them keep it, too, as far as they may.
     fn stamp(&self, record: &RecordRef<'_>) -> Stamp {
         let own = record.batch();
-        let has_blocks = !self.frames.blocks.is_empty();
-        let max_unsynced = if has_blocks { self.writer.max_unsynced(record.offset) } else { 0 };
-        let raft_index = if self.is_standalone { 0 } else { own.raft_index };
         Stamp {
             offset: record.offset,
             term: record.term,
             timestamp_us: record.timestamp_us,
-            unsynced: record.unsynced.min(max_unsynced),
-            batch: BatchFields { raft_index, ..own },
+            unsynced: self.unsynced(record.offset, record.unsynced),
+            batch: BatchFields { raft_index: self.raft_index(own.raft_index), ..own },
             producer: record.producer(),
             transaction: record.transaction(),
             created_ms: None,
         }
     }
+
+    /// The field `unsynced` says how many records before a frame weren't durable yet when it was written to the source.
+    /// It becomes 0, since a pack is synced before it is used. But the compressed blocks that are copied keep theirs, so
+    /// the frames around them keep it, too, as far as they may.
+    fn unsynced(&self, offset: Offset, in_source: u32) -> u32 {
+        if self.frames.blocks.is_empty() {
+            0
+        } else {
+            in_source.min(self.writer.max_unsynced(offset))
+        }
+    }
+
+    const fn raft_index(&self, in_source: u64) -> u64 {
+        if self.is_standalone { 0 } else { in_source }
+    }
+}
+
+fn rejected(reason: String) -> LogError {
+    LogError::EntryRefused { index: 0, reason }
+}
+
+fn out_of_order(offset: Offset) -> LogError {
+    rejected(format!("record {offset} is out of order"))
 }
 
 fn write_failed(path: &Path, error: io::Error) -> LogError {

@@ -22,7 +22,6 @@ use super::new_pack::NewPack;
 use super::options::{PackOptions, PackProgress, Packed};
 use super::plan::{self, Compaction, Input, MergeGroup};
 use super::replacement;
-use crate::log::base::format::batch_codec::BatchCodec;
 use crate::log::base::format::compression::CAN_COMPRESS;
 use crate::log::base::format::pack::PackHead;
 use crate::log::base::format::record::RecordRef;
@@ -374,7 +373,7 @@ impl<'a> PackPass<'a> {
         let keeps_batches = new.head().is_compressed && filter.is_none();
         let trimmed_to = self.options.trimmed_to;
         let takes_whole =
-            |batch: &StoredBatch| keeps_batches && batch.offset >= trimmed_to && is_compact(batch);
+            |batch: &StoredBatch| keeps_batches && batch.offset >= trimmed_to && batch.is_compact();
         segment.for_each_frame(&files, takes_whole, |item| {
             let written = match item {
                 Item::Lost(offsets) => new.writer.put_lost(offsets),
@@ -466,13 +465,6 @@ impl<'a> PackPass<'a> {
         }
         Ok(())
     }
-}
-
-/// Whether a stored batch takes no more space than its records would in compressed blocks. Snappy and lz4 compress less
-/// than zstd does, and a small batch has too little to work with.
-const fn is_compact(batch: &StoredBatch) -> bool {
-    matches!(batch.summary.codec, Some(BatchCodec::Zstd | BatchCodec::Gzip))
-        && batch.summary.plain_bytes >= 8 << 10
 }
 
 impl Filter {

@@ -4,15 +4,34 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::compressed_blocks::{BlockCollector, CompressedBlock};
-use super::scan::Scan;
+use super::scan::{Scan, ScanItem};
 use super::view::View;
 use crate::log::base::format::frame::BatchFields;
+use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::TYPE_LOST;
+use crate::log::base::format::stored_batch::StoredBatch;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::single::segments::index::ENTRY_BYTES;
 
 /// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
 const READ_BYTES: usize = 2 << 20;
+
+/// How a read of frames returns stored batches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FrameForm {
+    /// Each record has a frame of its own. A caller that looks at the records needs this form.
+    Expanded,
+    /// A batch that a copy can store as it is keeps its one frame, if the range has all of it. Only a caller that
+    /// appends the frames to a copy may ask for this form.
+    WholeBatches,
+}
+
+impl FrameForm {
+    /// The form for a caller that does or doesn't accept whole batches.
+    pub(crate) const fn accepted(accepts_batches: bool) -> FrameForm {
+        if accepts_batches { FrameForm::WholeBatches } else { FrameForm::Expanded }
+    }
+}
 
 /// The frames of a range within one segment, tombstones too. Their checksums were verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,6 +57,8 @@ pub struct Frames {
     pub lost_to: Offset,
     /// The highest number of a transaction in the frames; 0 if none belongs to one. A snapshot doesn't transfer it.
     pub(crate) highest_transaction: u64,
+    /// Whether some of them may be whole stored batches. Without this, a copy rejects such a frame.
+    pub(crate) has_batches: bool,
     /// Whether their segment is a compressed pack. A copy then stores them compressed, too.
     pub(crate) is_compressed: bool,
     /// Whether they come from a plain segment in which stored batches make them much smaller. A copy compresses those,
@@ -59,28 +80,34 @@ impl Frames {
     }
 
     /// The first frames of a range. `next` is beyond its start, unless it is empty.
-    pub(in crate::log) fn read(view: &Arc<View>, range: Range<Offset>) -> Result<Frames, LogError> {
-        Frames::read_into(view, range, None)
+    pub(in crate::log) fn read(
+        view: &Arc<View>,
+        range: Range<Offset>,
+        form: FrameForm,
+    ) -> Result<Frames, LogError> {
+        Frames::read_into(view, range, form, None)
     }
 
     /// Like [`Frames::read`], and fills in [`Frames::blocks`].
     pub(in crate::log) fn read_with_blocks(
         view: &Arc<View>,
         range: Range<Offset>,
+        form: FrameForm,
     ) -> Result<Frames, LogError> {
         let mut collector = BlockCollector::default();
-        let frames = Frames::read_into(view, range, Some(&mut collector))?;
+        let frames = Frames::read_into(view, range, form, Some(&mut collector))?;
         Ok(Frames { blocks: collector.blocks, ..frames })
     }
 
     fn read_into(
         view: &Arc<View>,
         range: Range<Offset>,
+        form: FrameForm,
         collector: Option<&mut BlockCollector>,
     ) -> Result<Frames, LogError> {
         let mut scan = Scan::with_tombstones(view, range.start)?;
         let previous_tag = tag_before(view, range.start)?;
-        Ok(Frames { previous_tag, ..Frames::collect(&mut scan, range, collector)? })
+        Ok(Frames { previous_tag, ..Frames::collect(&mut scan, range, form, collector)? })
     }
 
     /// Reads with a scan that returns tombstones and is at the range's start. Leaves out [`Frames::previous_tag`].
@@ -88,12 +115,13 @@ impl Frames {
         scan: &mut Scan,
         range: Range<Offset>,
     ) -> Result<Frames, LogError> {
-        Frames::collect(scan, range, None)
+        Frames::collect(scan, range, FrameForm::Expanded, None)
     }
 
     fn collect(
         scan: &mut Scan,
         range: Range<Offset>,
+        form: FrameForm,
         collector: Option<&mut BlockCollector>,
     ) -> Result<Frames, LogError> {
         let mut frames = Frames { next: range.start, ..Frames::default() };
@@ -108,11 +136,12 @@ impl Frames {
         frames.purged_to =
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
         frames.segment = Some(pinned.offsets.start);
-        let filled = frames.fill(scan, range.end.min(pinned.offsets.end), collector);
+        let filled = frames.fill(scan, range.end.min(pinned.offsets.end), form, collector);
         scan.unpin();
         let index_bytes = frames.next.since(range.start).saturating_mul(ENTRY_BYTES);
         let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 5 / 4;
-        frames.needs_compression = !pinned.is_pack && frames.count.is_some_and(has_grown);
+        frames.needs_compression =
+            !pinned.is_pack && (frames.has_batches || frames.count.is_some_and(has_grown));
         if frames.compacted_to > Offset(0) {
             let lost_end = scan.end_of_lost_block(frames.next);
             frames.lost_to = lost_end.unwrap_or_default().min(range.end);
@@ -129,23 +158,43 @@ impl Frames {
         &mut self,
         scan: &mut Scan,
         end: Offset,
+        form: FrameForm,
         mut collector: Option<&mut BlockCollector>,
     ) -> Result<(), LogError> {
+        let keeps_batches = form == FrameForm::WholeBatches && self.compacted_to <= ONLY_GAPS;
+        let takes_whole =
+            |batch: &StoredBatch| keeps_batches && batch.end() <= end && batch.is_copied_whole();
         let mut count = 0.0;
         while self.next < end {
-            let record = scan.next_record().transpose()?.filter(|record| record.offset < end);
-            let Some(record) = record else {
-                self.next = scan.position().min(end);
-                break;
+            let record = match scan.next_item(takes_whole).transpose()? {
+                Some(ScanItem::Record(record)) if record.offset < end => record,
+                Some(ScanItem::Batch(stored)) => {
+                    let n_bytes = stored.bytes.len();
+                    self.reserve(
+                        end.since(self.next) / stored.batch.summary.n_records,
+                        n_bytes as u64,
+                    );
+                    self.bytes.extend_from_slice(stored.bytes);
+                    self.next = stored.batch.end();
+                    self.has_batches = true;
+                    count += n_bytes as f64 * scan.last_batch_count_ratio();
+                    self.count = Some(count as u64);
+                    if self.bytes.len() >= READ_BYTES {
+                        break;
+                    }
+                    continue;
+                }
+                Some(ScanItem::Record(_)) | None => {
+                    self.next = scan.position().min(end);
+                    break;
+                }
             };
+
             let n_bytes = record.frame_bytes;
             let BatchFields { has_more, raft_index } = record.batch();
             // A copy may drop the Raft index, and turn tombstones into a lost block.
             let stays_unchanged = raft_index == 0 && record.record_type != TYPE_LOST;
-            if self.bytes.is_empty() {
-                let n_expected = end.since(self.next).saturating_mul(n_bytes);
-                self.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
-            }
+            self.reserve(end.since(self.next), n_bytes);
             self.next = record.offset.next();
             self.highest_transaction = self.highest_transaction.max(record.transaction());
             let start = self.bytes.len();
@@ -170,6 +219,15 @@ impl Frames {
             }
         }
         Ok(())
+    }
+
+    /// Before the first frame, makes room for as many of its size as are expected.
+    #[inline]
+    fn reserve(&mut self, n_frames: u64, frame_bytes: u64) {
+        if self.bytes.is_empty() {
+            let n_expected = n_frames.saturating_mul(frame_bytes);
+            self.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
+        }
     }
 }
 

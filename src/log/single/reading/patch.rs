@@ -17,7 +17,7 @@ impl Frames {
         self.purged_to <= own.purged_to && own.purged_to <= clean_to && self.compacted_to <= next
     }
 
-    /// The records. An item is `None` if its frame is damaged or a tombstone.
+    /// The records. An item is `None` if its frame is damaged, a tombstone, or a whole stored batch.
     pub(crate) fn records(&self) -> impl Iterator<Item = Option<RecordRef<'_>>> {
         let mut rest = &self.bytes[..];
         std::iter::from_fn(move || {

@@ -235,6 +235,12 @@ impl Scan {
         self.current.as_ref()?.blocks.as_ref()?.block()
     }
 
+    /// What each byte of the last frame counts towards size limits, if that was a whole stored batch.
+    pub(super) fn last_batch_count_ratio(&self) -> f64 {
+        let blocks = self.current.as_ref().and_then(|current| current.blocks.as_ref());
+        blocks.map_or(1.0, PackCursor::count_ratio)
+    }
+
     /// What each byte of the last record's frame counts towards size limits. `None` for a frame of a plain segment.
     pub(super) fn last_count_ratio(&self) -> Option<f64> {
         let current = self.current.as_ref()?;

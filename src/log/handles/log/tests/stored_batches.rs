@@ -5,6 +5,7 @@
 //! - `cache`: how often batches and large blocks are decompressed
 //! - `crashes`: kills and power cuts
 //! - `runs`: batches that are read into a caller's buffer
+//! - `whole_copies`: which batches a copy gets whole, what they count, and which it rejects
 //! - `golden`: the bytes
 //! - `random_logs`: scans in runs, and copies of packs, on random logs
 //! - `producer`: encodes and compresses records, without the product's code
@@ -17,6 +18,7 @@ mod producer;
 mod random_logs;
 mod runs;
 mod twins;
+mod whole_copies;
 
 use std::ops::Range;
 use std::path::Path;
@@ -185,7 +187,7 @@ fn all_records(log: &Log) -> Vec<Record> {
     records
 }
 
-/// The frames that a copy of the log gets.
+/// The expanded frames of the log.
 fn all_frames(log: &Log) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut next = log.lowest_offset();

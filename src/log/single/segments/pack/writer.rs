@@ -181,6 +181,8 @@ impl PackWriter {
         debug_assert!(batch.offset >= self.head.end, "the pack's records would be out of order");
         self.extend_to(batch.offset);
         self.end_block()?;
+        let n_later = (batch.summary.n_records - 1) as u32;
+        self.last_unsynced = Some(batch.unsynced.saturating_add(n_later));
         self.frames.extend_from_slice(stored.bytes);
         self.n_block_records = batch.summary.n_records;
         self.head.n_records += batch.summary.n_records;

@@ -34,7 +34,7 @@ impl Segment {
         }
     }
 
-    /// About the size of the frames that a copy gets of a range, which isn't empty. In a plain segment, the stored batch
+    /// About the size of the expanded frames of a range, which isn't empty. In a plain segment, the stored batch
     /// at the end of the range stands for the compression of all of it.
     pub(in crate::log) fn expanded_bytes(&self, range: Range<Offset>) -> Result<u64, LogError> {
         let start = if range.start > self.base { self.position_of(range.start)? } else { 0 };

@@ -5,7 +5,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::log::copies::receiver::Receiver;
 use crate::log::fs::{Access, FileSystem, OsFileSystem};
-use crate::log::{Append, Consent, PackOptions, SyncPolicy, repair, verify};
+use crate::log::{Append, Consent, FrameForm, PackOptions, SyncPolicy, repair, verify};
 
 /// These logs are in real directories, since their indexes are too large for the simulated disk.
 fn new_log(config: LogConfig) -> (TempDir, Log) {
@@ -183,13 +183,15 @@ fn a_run_has_no_records_from_before_a_tail_truncation() {
     });
 }
 
-/// Copies a log in steps that end at these offsets, each into packs of its own, which are merged at the end.
+/// Copies a log in steps that end at these offsets, each into packs of its own, which are merged at the end. The
+/// second step gets no whole batches, as if an older version had run it.
 fn copy_of(source: &LogReader, ends: &[Offset]) -> TempDir {
     let (dir, log) = new_log(LogConfig::default());
     let mut copy = Receiver::new(Arc::new(log));
-    for end in ends {
+    for (step, end) in ends.iter().enumerate() {
+        let form = FrameForm::accepted(step != 1);
         while copy.next() < *end {
-            copy.append(&source.frames(copy.next()..*end).unwrap()).unwrap();
+            copy.append(&source.frames_as(copy.next()..*end, form).unwrap()).unwrap();
         }
         copy.end_pack().unwrap();
     }

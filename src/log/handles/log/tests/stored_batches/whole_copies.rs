@@ -1,0 +1,137 @@
+//! A copy gets a stored batch whole only if it asks for that, and if a pack would keep the batch.
+
+use tempfile::TempDir;
+
+use super::*;
+use crate::log::base::format::pack::split_frame;
+use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
+use crate::log::copies::receiver::Receiver;
+use crate::log::{FrameForm, Frames, PackOptions, verify};
+
+const ZSTD: Option<BatchCodec> = Some(BatchCodec::Zstd);
+
+fn new_log() -> (TempDir, Log) {
+    let dir = tempfile::tempdir().unwrap();
+    let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+    (dir, log)
+}
+
+fn new_copy() -> (TempDir, Receiver) {
+    let (dir, log) = new_log();
+    let mut copy = Receiver::new(Arc::new(log));
+    copy.layout.has_counts = true;
+    copy.is_standalone = true;
+    (dir, copy)
+}
+
+/// A log with batches of 200 records each, of which a pack keeps those at 0, 400 and 1,000. The last batch is small.
+fn source() -> (TempDir, Log) {
+    let (dir, log) = new_log();
+    let random = &mut Random::new(1);
+    for (number, codec) in (0..).zip([ZSTD, Some(BatchCodec::Lz4), Some(BatchCodec::Gzip), None]) {
+        Sample::random(random, number, 200, codec).append_to(&log).unwrap();
+    }
+    let plain = Vec::from_iter((0..200).map(|_| record(random, 4, 1)));
+    Sample::plain(&plain, None).append_to(&log).unwrap();
+    Sample::random(random, 5, 200, ZSTD).append_to(&log).unwrap();
+    Sample::random(random, 6, 7, ZSTD).append_to(&log).unwrap();
+    (dir, log)
+}
+
+fn whole(log: &Log, range: Range<u64>) -> Frames {
+    log.read_frames_as(Offset(range.start)..Offset(range.end), FrameForm::WholeBatches).unwrap()
+}
+
+fn batches_in(frames: &Frames) -> Vec<StoredBatch> {
+    let mut batches = Vec::new();
+    let mut rest = &frames.bytes[..];
+    while let Ok((frame, after)) = split_frame(rest) {
+        batches.extend(StoredFrame::decode(frame).map(|stored| stored.batch));
+        rest = after;
+    }
+    batches
+}
+
+fn offsets_of_batches(frames: &Frames) -> Vec<u64> {
+    batches_in(frames).iter().map(|batch| batch.offset.0).collect()
+}
+
+/// The frames of the batch at 0, with other fields.
+fn with_fields(log: &Log, change: impl FnOnce(&mut StoredBatch)) -> Frames {
+    let frames = whole(log, 0..200);
+    let stored = StoredFrame::decode(&frames.bytes).unwrap();
+    let mut batch = stored.batch;
+    change(&mut batch);
+    let bytes: Vec<u8> = batch.encode(stored.compressed, stored.sections).concat();
+    Frames { bytes, ..frames }
+}
+
+#[test]
+fn a_copy_has_the_same_records_and_tags_and_counts_no_more_than_its_source() {
+    let (_dir, log) = source();
+    for is_packed in [false, true] {
+        if is_packed {
+            log.seal().unwrap();
+            log.pack(&PackOptions { compress: true, ..PackOptions::default() }).unwrap();
+        }
+        assert!(batches_in(&log.read_frames(Offset(0)..Offset(1207)).unwrap()).is_empty());
+        assert_eq!(offsets_of_batches(&whole(&log, 1..1199)), [400], "a CUT batch is whole");
+
+        let (dir, mut copy) = new_copy();
+        for range in [0..200, 200..1200, 1200..1207] {
+            let frames = whole(&log, range.clone());
+            assert_eq!(
+                frames.last_tag().unwrap().unwrap(),
+                whole(&log, range.end..range.end).previous_tag.unwrap()
+            );
+            copy.append(&frames).unwrap();
+        }
+        copy.end_pack().unwrap();
+        assert_eq!(offsets_of_batches(&whole(&copy.log, 0..1207)), [0, 400, 1000]);
+        assert!(all_records(&copy.log) == all_records(&log));
+        assert_eq!(verify(dir.path(), &|_| {}).unwrap().verdict(), Verdict::Sound);
+        let count = |log: &Log| log.view().segments().iter().map(|it| it.count()).sum::<u64>();
+        assert!(count(&copy.log) <= count(&log));
+        let first = whole(&log, 0..200);
+        assert!(first.count.unwrap().abs_diff(first.bytes.len() as u64) < 200, "{:?}", first.count);
+    }
+}
+
+#[test]
+fn a_last_batch_that_cannot_be_expanded_is_an_error_and_not_a_missing_tag() {
+    let (_dir, log) = source();
+    let tag = with_fields(&log, |batch| batch.summary.content_bytes -= 1).last_tag();
+    assert!(matches!(tag, Err(LogError::EntryRefused { .. })), "{tag:?}");
+}
+
+#[test]
+fn a_standalone_copy_of_a_batch_has_neither_a_raft_index_nor_unsynced_records() {
+    let (_dir, log) = source();
+    let frames = with_fields(&log, |batch| {
+        batch.raft_index = 9;
+        batch.unsynced = 5;
+    });
+    let (_dir, mut copy) = new_copy();
+    copy.append(&frames).unwrap();
+    copy.end_pack().unwrap();
+    assert!(whole(&copy.log, 0..200).bytes == whole(&log, 0..200).bytes);
+}
+
+#[test]
+fn a_copy_rejects_a_batch_that_is_damaged_unannounced_misplaced_or_of_a_transaction() {
+    let (_dir, log) = source();
+    let mut damaged = whole(&log, 0..200);
+    damaged.bytes[100] ^= 1;
+    for frames in [
+        damaged,
+        Frames { has_batches: false, ..whole(&log, 0..200) },
+        Frames { next: Offset(199), ..whole(&log, 0..200) },
+        whole(&log, 400..600),
+        with_fields(&log, |batch| batch.transaction = 1),
+    ] {
+        let (_dir, mut copy) = new_copy();
+        let appended = copy.append(&frames);
+        assert!(matches!(appended, Err(LogError::EntryRefused { .. })), "{appended:?}");
+        assert_eq!(copy.next(), Offset(0));
+    }
+}
