@@ -6,7 +6,8 @@ use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::session::Session;
 use crate::client::kafka::{
-    Chunk, Chunks, ConsumedRecord, KafkaClient, KafkaError, KafkaErrorKind, PartitionRange,
+    Chunk, Chunks, ConsumedBatch, ConsumedRecord, KafkaClient, KafkaError, KafkaErrorKind,
+    PartitionRange,
 };
 use crate::log::Offset;
 use crate::log::copies::backup::kafka_copy::KafkaCopy;
@@ -126,7 +127,27 @@ impl Transfer<'_> {
             self.partition.codec = Some(codec);
             self.session.own(self.copy.compress())?;
         }
-        for record in chunk.records().map(to_stored) {
+        for batch in &chunk.batches {
+            self.write_batch(batch)?;
+            if self.partition.failure.is_some() {
+                return Ok(());
+            }
+        }
+        self.copy.skip_to(Offset(chunk.next));
+        self.session.observer.add_progress(Offset(chunk.next).since(start));
+        Ok(())
+    }
+
+    /// Writes a batch whole if it can, and otherwise record by record. A record that can't be stored fails the partition.
+    fn write_batch(&mut self, batch: &ConsumedBatch) -> Result<(), BackupError> {
+        if let Some(records) = batch.to_storable() {
+            let put = self.copy.put_batch(self.session.backup, Offset(batch.base_offset), &records);
+            if self.session.own(put)? {
+                self.partition.report.n_copied += records.summary().n_records;
+                return Ok(());
+            }
+        }
+        for record in batch.records().map(to_stored) {
             let offset = record.offset;
             if let Err(reason) = self.session.own(self.copy.put(record))? {
                 let log = self.partition.entry.name.clone();
@@ -137,8 +158,6 @@ impl Transfer<'_> {
             }
             self.partition.report.n_copied += 1;
         }
-        self.copy.skip_to(Offset(chunk.next));
-        self.session.observer.add_progress(Offset(chunk.next).since(start));
         Ok(())
     }
 

@@ -44,4 +44,4 @@ pub(crate) use types::{
     SettingSource, Topic,
 };
 
-pub(crate) use crate::wire::kafka::consumed::ConsumedRecord;
+pub(crate) use crate::wire::kafka::consumed::{ConsumedBatch, ConsumedRecord};

@@ -122,7 +122,7 @@ pub(crate) struct Chunk {
     pub(crate) offsets: Offsets,
     /// True if compaction has removed a record of the chunk's offsets. Markers and aborted records don't count.
     pub(crate) has_removed: bool,
-    batches: Vec<ConsumedBatch>,
+    pub(crate) batches: Vec<ConsumedBatch>,
 }
 
 impl Chunk {

@@ -14,25 +14,42 @@ pub(crate) const MAX_AHEAD_BYTES: usize = 1 << 20;
 pub(super) fn decompress(codec: i16, bytes: &[u8], max_bytes: usize) -> Result<Vec<u8>, Failure> {
     let codec = BatchCodec::with_number(codec.cast_unsigned().into())
         .ok_or_else(|| UNSUPPORTED_COMPRESSION_TYPE.because("use gzip, snappy, lz4 or zstd"))?;
+    let mut result = decompress_as_stored(codec, bytes, max_bytes);
+    let is_undecided = |error: &io::Error| error.kind() != io::ErrorKind::FileTooLarge;
+    if codec == BatchCodec::Zstd && result.as_ref().is_err_and(is_undecided) {
+        // Only this slower decoder tells a damaged batch from one that is too large.
+        let mut plain = Vec::new();
+        let decoder = &mut Zstd::with_any_window(bytes, max_bytes);
+        let read = batch_decoders::read_limited(decoder, max_bytes, &mut plain);
+        plain.shrink_to_fit();
+        result = read.map(|()| plain);
+    }
+    result.map_err(|error| match error.kind() {
+        io::ErrorKind::FileTooLarge => too_large(max_bytes),
+        _ => INVALID_RECORD.because(format!("the batch can't be decompressed: {error}")),
+    })
+}
+
+/// Decompresses with the decoder that expands a stored batch. For zstd, that accepts less than [`decompress`] does.
+pub(super) fn decompress_as_stored(
+    codec: BatchCodec,
+    bytes: &[u8],
+    max_bytes: usize,
+) -> io::Result<Vec<u8>> {
     // zstd allocates all of `max_bytes`, which few batches need.
     if codec == BatchCodec::Zstd
         && let Some(plain) = with_decompressed(codec, bytes, <[u8]>::to_vec)
     {
-        return if plain.len() > max_bytes { Err(too_large(max_bytes)) } else { Ok(plain) };
+        return if plain.len() > max_bytes {
+            Err(io::ErrorKind::FileTooLarge.into())
+        } else {
+            Ok(plain)
+        };
     }
     let mut plain = Vec::new();
-    let mut result = batch_decoders::decompress(codec, bytes, max_bytes, &mut plain);
-    if codec == BatchCodec::Zstd && result.is_err() {
-        // Only this slower decoder tells a damaged batch from one that is too large.
-        plain = Vec::new();
-        let decoder = &mut Zstd::with_any_window(bytes, max_bytes);
-        result = batch_decoders::read_limited(decoder, max_bytes, &mut plain);
-    }
+    batch_decoders::decompress(codec, bytes, max_bytes, &mut plain)?;
     plain.shrink_to_fit();
-    result.map(|()| plain).map_err(|error| match error.kind() {
-        io::ErrorKind::FileTooLarge => too_large(max_bytes),
-        _ => INVALID_RECORD.because(format!("the batch can't be decompressed: {error}")),
-    })
+    Ok(plain)
 }
 
 /// Calls `work` with the decompressed records, if they have at most [`MAX_AHEAD_BYTES`]. Their buffer is reused,

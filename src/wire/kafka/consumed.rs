@@ -11,10 +11,11 @@ use std::ops::Range;
 use bytes::{Buf, Bytes};
 
 use super::batch_header::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT};
-use super::compression::decompress;
+use super::compression::{decompress, decompress_as_stored};
 use super::error_code::MESSAGE_TOO_LARGE;
+use super::framing;
 use crate::log::kafka_fields::Fields;
-use crate::log::{BatchCodec, extend_checksum};
+use crate::log::{BatchCodec, StorableRecords, extend_checksum};
 
 /// A batch begins with its base offset and its length, which doesn't count these two fields.
 const PREFIX_BYTES: usize = 12;
@@ -121,12 +122,22 @@ impl ConsumedBatches {
             base_timestamp: header.base_timestamp,
             append_time: header.has(APPEND_TIME_BIT).then_some(header.max_timestamp),
             records: Bytes::new(),
+            compressed: None,
         };
         let is_aborted = header.has(TRANSACTIONAL_BIT) && self.aborting.contains(&header.producer);
         if header.n_records == 0 || (is_aborted && !header.has(CONTROL_BIT)) {
             return Ok(batch);
         }
-        batch.records = header.decompress(bytes.slice(HEADER_BYTES..), self.max_batch_bytes)?;
+        let sent = bytes.slice(HEADER_BYTES..);
+        if let Some(codec) = batch.codec
+            && header.is_taken_whole(&self.wanted)
+            && let Ok(plain) = decompress_as_stored(codec, &sent, self.max_batch_bytes)
+        {
+            batch.compressed = codec.is_compact(plain.len()).then_some(sent);
+            batch.records = plain.into();
+        } else {
+            batch.records = header.decompress(sent, self.max_batch_bytes)?;
+        }
         let kept = batch.validate(header, &self.wanted);
         let (kept, n_present) = kept.ok_or_else(|| corrupt("its records are malformed"))?;
         if !header.has(CONTROL_BIT) {
@@ -202,6 +213,12 @@ impl BatchHeader {
         if is_whole { end.min(wanted.end).saturating_sub(start.max(wanted.start)) } else { 0 }
     }
 
+    /// Whether each of the batch's offsets is wanted and has a record, and the codec is its only attribute. The other
+    /// attributes mark transactions, `LogAppendTime` and compaction.
+    fn is_taken_whole(&self, wanted: &Range<u64>) -> bool {
+        !self.has(!CODEC_BITS) && self.n_present(wanted) == self.offsets.end - self.offsets.start
+    }
+
     fn decompress(&self, records: Bytes, max_bytes: usize) -> Result<Bytes, Defect> {
         if !self.has(CODEC_BITS) {
             return Ok(records);
@@ -220,12 +237,14 @@ pub(crate) struct ConsumedBatch {
     pub(crate) codec: Option<BatchCodec>,
     /// How many of the wanted offsets still have a record in the broker, be it committed, aborted or a marker.
     pub(crate) n_present: u64,
-    base_offset: u64,
+    pub(crate) base_offset: u64,
     base_timestamp: i64,
     /// The time of all records, if the topic has `LogAppendTime`.
     append_time: Option<i64>,
     /// Uncompressed and validated. They are decoded again when they are read, which needs no memory.
     records: Bytes,
+    /// The producer's bytes of exactly those records, if a pack could keep them as they are.
+    compressed: Option<Bytes>,
 }
 
 impl ConsumedBatch {
@@ -234,9 +253,23 @@ impl ConsumedBatch {
         iter::from_fn(move || self.decode(&mut rest))
     }
 
+    /// The batch as its producer has compressed it, if a pack keeps such a batch whole, and it passes the checks that a
+    /// server makes before it stores one.
+    pub(crate) fn to_storable(&self) -> Option<StorableRecords> {
+        let codec = self.codec?;
+        let compressed = self.compressed.as_ref()?;
+        let base_ms = u64::try_from(self.base_timestamp).ok()?;
+        if !framing::is_usual(codec, compressed, self.records.len()) {
+            return None;
+        }
+        StorableRecords::check(codec, compressed, &self.records, base_ms)
+    }
+
     /// About how much memory the batch holds.
-    pub(crate) const fn memory_bytes(&self) -> usize {
-        size_of::<ConsumedBatch>() + self.records.len()
+    pub(crate) fn memory_bytes(&self) -> usize {
+        size_of::<ConsumedBatch>()
+            + self.records.len()
+            + self.compressed.as_ref().map_or(0, Bytes::len)
     }
 
     /// Checks all records, and returns where the bytes of the wanted ones are, and how many those are.

@@ -8,6 +8,7 @@
 //! - `outages`: a source that is down when the command starts
 //! - `logins`: TLS, certificates, passwords, and an ACL
 //! - `recorded`: transactions, from the responses of a real Kafka
+//! - `whole_batches`: which compressed batches stay as they are
 //!
 //! `support` has the source and its copy, and `proxy` a broker that intercepts requests.
 
@@ -21,3 +22,4 @@ mod records;
 mod rules;
 mod settings;
 mod support;
+mod whole_batches;

@@ -25,7 +25,7 @@ fn replaying(topic: &'static str, settings: &[(&str, &str)]) -> Move {
     replaying_response(topic, settings, recording(topic, "fetch"))
 }
 
-fn replaying_response(
+pub(super) fn replaying_response(
     topic: &'static str,
     settings: &[(&str, &str)],
     mut response: Vec<u8>,

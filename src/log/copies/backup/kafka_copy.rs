@@ -1,7 +1,8 @@
 //! The copy of a Kafka partition, whose records keep their offsets although these have gaps.
 //!
 //! Records without gaps go into plain segments, unless they are to be compressed. All others go into packs whose
-//! `compacted_to` is [`ONLY_GAPS`], so that the first compaction still reads all their keys.
+//! `compacted_to` is [`ONLY_GAPS`], so that the first compaction still reads all their keys. A compressed batch that
+//! a pack would keep whole becomes a stored batch.
 
 use std::ops::Range;
 
@@ -10,6 +11,7 @@ use super::{BackupDir, LogCopy};
 use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::TYPE_LOST;
+use crate::log::base::format::stored_batch::StorableRecords;
 use crate::log::base::types::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
@@ -136,6 +138,29 @@ impl KafkaCopy {
         Ok(Ok(()))
     }
 
+    /// Adds a compact batch after all other records, as its producer has compressed it. Returns `false` if its records
+    /// have to be added one by one instead. `backup` is the directory that has this copy.
+    pub(crate) fn put_batch(
+        &mut self,
+        backup: &BackupDir,
+        offset: Offset,
+        records: &StorableRecords,
+    ) -> Result<bool, LogError> {
+        if !self.encoder.accepts_whole(offset, records) {
+            return Ok(false);
+        }
+        backup.mark_batches()?;
+        self.compress()?;
+        self.skip_to(offset);
+        self.encoder.encode_whole(offset, records, &mut self.frames.bytes);
+        self.frames.has_batches = true;
+        self.frames.next = offset.plus(records.summary().n_records);
+        if self.frames.bytes.len() >= WRITE_BYTES {
+            self.flush()?;
+        }
+        Ok(true)
+    }
+
     /// Leaves the offsets up to `end` without records.
     pub(crate) fn skip_to(&mut self, end: Offset) {
         if end > self.frames.next {
@@ -168,6 +193,7 @@ impl KafkaCopy {
         // After a failure, the copy continues from what the log really has.
         self.frames.next = receiver.next();
         self.frames.bytes.clear();
+        self.frames.has_batches = false;
         self.encoder.now_us = unix_micros();
         appended
     }

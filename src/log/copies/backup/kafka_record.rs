@@ -1,11 +1,12 @@
-//! Turns a record of Kafka into a frame, so that a Kafka client gets the same record back from the log.
+//! Turns a record or a batch of Kafka into a frame, so that a Kafka client gets the same records back from the log.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::log::base::format::frame::{self, Stamp};
 use crate::log::base::format::headers::Header;
 use crate::log::base::format::record::{NewRecord, RecordRef};
-use crate::log::base::format::reserved_headers::Reserved;
+use crate::log::base::format::reserved_headers::{MAX_CREATED_BYTES, Reserved};
+use crate::log::base::format::stored_batch::StorableRecords;
 use crate::log::base::types::Offset;
 
 /// A producer's timestamp that lies further ahead doesn't become the log's time. Timestamps in a log never decrease, so
@@ -103,6 +104,28 @@ impl Encoder {
             Stamp { offset: record.offset, timestamp_us: Some(time_us), ..Stamp::default() };
         frame::encode(frames, &new, &stamp);
         Ok(())
+    }
+
+    /// Whether these records expand to the same times and headers that [`Encoder::encode`] would give each of them.
+    pub(super) fn accepts_whole(&self, offset: Offset, records: &StorableRecords) -> bool {
+        // The limit has to leave room for the header with a record's own time.
+        let max_content_bytes = self.max_record_bytes.saturating_sub(MAX_CREATED_BYTES);
+        records.max_timestamp_us() <= self.now_us + MAX_AHEAD_US
+            && records.check_append(offset, max_content_bytes).is_ok()
+    }
+
+    /// Appends the frame of a stored batch to `frames`. It has no producer, since Kafka's ids mean nothing to a server.
+    pub(super) fn encode_whole(
+        &mut self,
+        offset: Offset,
+        records: &StorableRecords,
+        frames: &mut Vec<u8>,
+    ) {
+        let batch = records.at(offset, self.time_us, None, 0);
+        self.time_us = batch.last_timestamp_us();
+        for part in batch.encode(records.bytes(), records.sections()) {
+            frames.extend_from_slice(&part);
+        }
     }
 
     /// Replaces `self.headers`, and returns the positions of those whose value is null.
