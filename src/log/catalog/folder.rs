@@ -42,11 +42,17 @@ impl LogsFolder {
 
     /// Creates this folder or a directory in it, for the owner of the default log, and syncs its name.
     pub(in crate::log) fn create(&self, dir: &LogDir) -> Result<(), LogError> {
+        self.create_unsynced(dir)?;
+        dir.sync_parent()
+    }
+
+    /// Like [`LogsFolder::create`], without the sync.
+    pub(in crate::log) fn create_unsynced(&self, dir: &LogDir) -> Result<(), LogError> {
         match dir.fs.create_dir_for(&self.root.path, &dir.path, false) {
             Err(error) if error.kind() != ErrorKind::AlreadyExists => {
                 Err(LogError::io("create the directory", &dir.path, error))
             }
-            _ => dir.sync_parent(),
+            _ => Ok(()),
         }
     }
 

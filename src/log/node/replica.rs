@@ -7,6 +7,7 @@
 //!
 //! - `round`, `compressed_round`, `wal_entry`: the commands, and how the WAL holds them
 //! - `applied_log`, `log_files`, `apply`: one log, opening and closing it, and the applier
+//! - `new_logs`: creating a log, whose syncs wait for the next checkpoint
 //! - `fingerprint`: what nodes compare to detect divergence
 //! - `checkpointing`, `cut_back`: checkpoints, purging the WAL, and cutting a log back
 //! - `producers`: completing and saving the producer tables
@@ -46,6 +47,7 @@ mod inspect;
 mod log_files;
 mod lost_files;
 mod migrate;
+mod new_logs;
 mod open;
 mod outcomes;
 mod packing;

@@ -4,7 +4,8 @@
 //! The binary works on a file system of this program's own, mounted by FUSE, which tracks what has been synced. A cut
 //! keeps that, and of everything else whatever a disk may keep: nothing, all, single sectors, single names.
 //! `PROGLOG_CUTS` is the number of cuts with one log; a third as many follow with many logs, and with a compacted one.
-//! About a fifth as many come amid transactions, and a tenth as many with a faulty bucket.
+//! About a fifth as many come amid transactions, and a tenth as many with a faulty bucket, and on a node that
+//! creates logs.
 //! `PROGLOG_WORKLOAD` runs only one of these, by its name in [`WORKLOADS`].
 //! `PROGLOG_SEED` repeats the choices of an earlier run, and `PROGLOG_BIN` names another binary.
 //!
@@ -30,6 +31,7 @@ mod key_lines;
 mod key_updates;
 mod many_logs;
 mod model;
+mod new_logs;
 mod numbers;
 mod program;
 #[path = "../../support/random.rs"]
@@ -59,11 +61,12 @@ use crate::round::Round;
 type Workload = fn(&Path, u64, &mut Numbers) -> Result<(), String>;
 
 /// Each workload with its name, and the number by which it divides `PROGLOG_CUTS`.
-const WORKLOADS: [(&str, u64, Workload); 5] = [
+const WORKLOADS: [(&str, u64, Workload); 6] = [
     ("one-log", 1, cut_one_log),
     ("many-logs", 3, many_logs::cut_often),
     ("compaction", 3, compaction::cut_often),
     ("transactions", 5, transacting::cut_often),
+    ("new-logs", 10, new_logs::cut_often),
     ("bucket", 10, evicting::cut_often),
 ];
 

@@ -28,6 +28,14 @@ use crate::log::single::writing::writer::{self, ResumePoint, Role, Writer};
 /// How many bytes of a store recovery reads between two reports to the observer.
 const BYTES_BETWEEN_REPORTS: u64 = 4 << 20;
 
+/// Who syncs the names that a log has when it is opened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Names {
+    /// The caller doesn't know, so opening syncs them.
+    MayBeUnsynced,
+    SyncedByCheckpoint,
+}
+
 impl Log {
     /// Opens the log in `dir` and recovers it. Creates the directory if it's missing.
     ///
@@ -101,7 +109,21 @@ impl Log {
         config: LogConfig,
         role: Role,
     ) -> Result<Log, LogError> {
-        Log::recover_by(dir, lock, config, role, recover_all)
+        Log::recover_by(dir, lock, config, role, |dir, listing, bounds, config| {
+            recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)
+        })
+    }
+
+    /// Like [`Log::recover`], for a log that a node has created since its last checkpoint. The next checkpoint syncs the
+    /// names of its directory and files.
+    pub(in crate::log) fn recover_new(
+        dir: LogDir,
+        lock: WriterLock,
+        config: LogConfig,
+    ) -> Result<Log, LogError> {
+        Log::recover_by(dir, lock, config, Role::Standalone, |dir, listing, bounds, config| {
+            recover_all(dir, listing, bounds, config, Names::SyncedByCheckpoint)
+        })
     }
 
     /// Like [`Log::recover`], but `recover_segments` examines the segments, and makes the harmless changes.
@@ -189,6 +211,7 @@ fn recover_all(
     listing: Listing,
     bounds: &KeptBounds,
     config: &LogConfig,
+    names: Names,
 ) -> Result<RecoveryPlan, LogError> {
     let Listing { segments, has_producers, .. } = listing;
     if has_producers && segments.is_empty() {
@@ -228,7 +251,10 @@ fn recover_all(
     }
     if plan.recovery.damage.is_empty() {
         recover::apply(dir, &mut plan)?;
-        sync_names(dir, config, &plan)?;
+        // A checkpoint that is being written may have synced the directory before recovery has changed it.
+        if names == Names::MayBeUnsynced || !plan.recovery.is_clean() {
+            sync_names(dir, config, &plan)?;
+        }
         bounds.begin_writing(dir)?;
     }
     Ok(plan)

@@ -4,13 +4,11 @@
 use std::sync::Arc;
 
 use super::applied_log::AppliedLog;
-use super::log_files::open_unsynced;
 use super::round::Command;
 use super::wal_entry::WalEntry;
 use super::{Replica, State};
 use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::format::message::DecodeError;
-use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Catalog, Edit, Extent};
 use crate::log::copies::restore::Chunk;
@@ -263,8 +261,7 @@ impl Replica {
         id: LogId,
         edit: Edit,
     ) -> Result<(), LogError> {
-        let dir = self.create_dir(name, id)?;
-        open_unsynced(&dir, self.config_of(name, Offset(0)))?.close()?;
+        let dir = self.create_files(name, id)?;
         let base_offset = Offset(0);
         let next_offset = Offset(0);
         let first = SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 };
@@ -275,13 +272,6 @@ impl Replica {
         state.logs.insert(id, log);
         state.reshaped_before = entry.index + 1;
         Ok(())
-    }
-
-    pub(super) fn create_dir(&self, name: &LogName, id: LogId) -> Result<LogDir, LogError> {
-        let dir = self.folder.log_dir(name, id);
-        self.folder.create(&self.folder.dir)?;
-        self.folder.create(&dir)?;
-        Ok(dir)
     }
 }
 

@@ -106,6 +106,7 @@ impl Replica {
         for (log, _) in written {
             log.sync().map_err(|failure| self.fail(failure))?;
         }
+        self.sync_new_logs(logs.iter().map(|(log, _)| log))?;
         self.check_working()?;
         debug_assert!(
             logs.iter().all(|(log, stored)| log.is_durable_to(stored.extent.append_offset)),

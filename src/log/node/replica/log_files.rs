@@ -89,7 +89,12 @@ impl Replica {
 
     /// Fails unless the segments have all offsets of `extent`, and no damage at their ends.
     fn open_intact(&self, log: &AppliedLog, extent: Extent) -> Result<Log, LogError> {
-        let opened = open_unsynced(&log.dir, self.config_of(&log.name, extent.append_offset))?;
+        let config = self.config_of(&log.name, extent.append_offset);
+        let opened = if self.is_new(log) {
+            Log::recover_new(log.dir.clone(), WriterLock::take(&log.dir)?, unsynced(config))?
+        } else {
+            open_unsynced(&log.dir, config)?
+        };
         let start = opened.view().segments_start();
         let next = opened.append_offset();
         let missing = |offsets| Err(LogError::Corrupt(lost_start_damage(&log.dir, &offsets)));

@@ -81,8 +81,7 @@ impl Replica {
         let found = BTreeSet::from_iter(self.folder.list()?.into_iter().map(|(id, _)| id));
         let lost = logs.iter().find(|log| !log.name.is_default() && !found.contains(&log.id));
         if let Some(log) = lost {
-            let dir = log.dir.path.display();
-            return Ok(Some(format!("the directory of log {} is missing: {dir}", log.name)));
+            return Ok(Some(lost_directory(log)));
         }
         let describe = |path: PathBuf| Some(format!("{} is missing", path.display()));
         if let Some(path) = lost_store(self.wal.log()) {
@@ -109,6 +108,10 @@ impl Replica {
         self.note_damage(log, &no_store(log, stored.segment));
         self.seal(log)
     }
+}
+
+pub(super) fn lost_directory(log: &AppliedLog) -> String {
+    format!("the directory of log {} is missing: {}", log.name, log.dir.path.display())
 }
 
 fn no_store(log: &AppliedLog, base: Offset) -> LogError {

@@ -222,6 +222,7 @@ impl Replica {
         for (id, files) in &mut paused {
             self.close_log(&old[id], files)?;
         }
+        self.sync_new_logs(old.values().filter(|log| snapshot.logs.contains_key(&log.id)))?;
         let mut checkpoint = Checkpoint { is_installed: true, ..snapshot.clone() };
         for entry in snapshot.catalog.stored_logs() {
             let closed = paused.get(&entry.id).map(|files| &**files);
@@ -289,10 +290,11 @@ impl Replica {
         let Extent { first_local, last_timestamp_us, .. } = own.unwrap_or_default();
         extent.first_local = extent.first_local.max(first_local);
         extent.last_timestamp_us = extent.last_timestamp_us.max(last_timestamp_us);
-        let mut dir = match own {
-            Some(_) => self.folder.log_dir(&entry.name, entry.id),
-            None => self.create_dir(&entry.name, entry.id)?,
-        };
+        let mut dir = self.folder.log_dir(&entry.name, entry.id);
+        if own.is_none() {
+            self.folder.create(&self.folder.dir)?;
+            self.folder.create(&dir)?;
+        }
         // The log's files may be damaged, so they don't say where it ends.
         if let Some((log, closed)) = old
             && !self.needs_copy(entry.id, extent)

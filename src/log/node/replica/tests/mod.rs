@@ -1,6 +1,7 @@
 //! Tests a node's storage on a simulated disk. The tests stop the process before each file system call in turn.
 //!
 //! - `crashes`: the applier, checkpoints and the start
+//! - `new_logs`: the syncs that wait for a checkpoint
 //! - `snapshots`, `migration`: the other ways to a node's state
 //! - `packs`: a compacted log, its passes and its snapshots
 //! - `repairs`: what keeps a node from replacing a segment
@@ -23,6 +24,7 @@ mod deletion;
 mod golden;
 mod history;
 mod migration;
+mod new_logs;
 mod node;
 mod packs;
 mod producers;

@@ -1,0 +1,155 @@
+//! New logs cost the applier no sync, and are there after any power cut that follows a checkpoint.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::history::{self, History};
+use super::memory_disk::{End, MemoryDisk};
+use super::node::{self, apply_all, follow, for_each_end, receive, restart};
+use super::random::Random;
+use super::snapshots::copy;
+use crate::log::LogId;
+use crate::log::base::simulated::disk_call::Call;
+use crate::log::node::replica::Command;
+
+/// Creates five logs. With two open at a time, one is then closed with records, two are open, and two have never been
+/// opened.
+fn new_logs() -> History {
+    let mut history = History::empty();
+    let creations = (1..=5).map(|id| history::create(LogId(id), &format!("log-{id}")));
+    history.push(creations.collect());
+    history.push((1..=3).map(|id| history::append(LogId(id), 0, 2)).collect());
+    history
+}
+
+fn cut_often(disk: &MemoryDisk, history: &History) {
+    let random = &mut Random::new(1);
+    for _ in 0..30 {
+        restart(&disk.after(End::PowerCut, random), history, history.rounds.len());
+    }
+}
+
+#[test]
+fn creating_logs_and_their_first_appends_take_no_sync() {
+    let mut history = History::empty();
+    history.push(vec![history::create(LogId(1), "a"), history::create(LogId(2), "b")]);
+    history.push(vec![history::append(LogId(1), 0, 2), history::append(LogId(2), 0, 2)]);
+    let disk = MemoryDisk::new(true);
+    let replica = node::create(&disk);
+    (0..2).try_for_each(|_| receive(&replica, &history)).unwrap();
+    replica.wal().sync().unwrap();
+    let n_syncs = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&n_syncs);
+    disk.intercept(move |call, _| {
+        counted
+            .fetch_add(usize::from(matches!(call, Call::Sync | Call::SyncDir)), Ordering::SeqCst);
+        Ok(())
+    });
+
+    apply_all(&replica).unwrap();
+
+    assert_eq!(n_syncs.load(Ordering::SeqCst), 0);
+    cut_often(&disk, &history);
+}
+
+#[test]
+fn new_logs_survive_a_crash_at_each_call_up_to_their_checkpoint() {
+    let history = new_logs();
+    let work = |disk: &MemoryDisk, n_calls| {
+        let replica = node::create(disk);
+        (0..2).try_for_each(|_| receive(&replica, &history)).unwrap();
+        replica.wal().sync().unwrap();
+        disk.end_after(n_calls);
+        assert!(
+            apply_all(&replica).and_then(|()| replica.checkpoint()).is_ok() || disk.has_ended()
+        );
+        replica
+    };
+    for_each_end(1, work, |disk, _, random| {
+        // A kill leaves names that aren't durable, which the second life must not rely on.
+        let replica = restart(disk, &history, 2);
+        replica.checkpoint().unwrap();
+        restart(&disk.after(End::PowerCut, random), &history, 2);
+    });
+}
+
+#[test]
+fn a_checkpoint_syncs_new_logs_whether_they_are_open_or_closed() {
+    let history = new_logs();
+    let disk = MemoryDisk::new(true);
+    let replica = node::create(&disk);
+    follow(&replica, &history, 2, &mut 0).and_then(|()| replica.checkpoint()).unwrap();
+    cut_often(&disk, &history);
+}
+
+/// The snapshot adds nothing to the new logs and brings no other one, so only their own syncs make them durable.
+#[test]
+fn a_snapshot_syncs_the_new_logs_that_it_keeps() {
+    let mut history = new_logs();
+    history.push(vec![history::set_cursor(LogId(1), 1)]);
+    let leader = node::create(&MemoryDisk::new(true));
+    follow(&leader, &history, 3, &mut 0).and_then(|()| leader.checkpoint()).unwrap();
+    let disk = MemoryDisk::new(true);
+    let follower = node::create(&disk);
+    follow(&follower, &history, 2, &mut 0).unwrap();
+
+    copy(&leader, &leader.durable(), &follower).unwrap();
+    follower.install(&leader.durable()).unwrap();
+
+    cut_often(&disk, &history);
+}
+
+#[test]
+fn a_new_log_that_is_deleted_during_its_checkpoint_is_synced_all_the_same() {
+    let mut history = new_logs();
+    history.push(vec![(LogId(5), Command::Delete)]);
+    let disk = MemoryDisk::new(true);
+    let replica = Arc::new(node::create(&disk));
+    follow(&replica, &history, 2, &mut 0).unwrap();
+    receive(&replica, &history).and_then(|()| replica.wal().sync()).unwrap();
+    let applier = Arc::downgrade(&replica);
+    disk.intercept(move |call, _| {
+        if call == Call::SyncDir {
+            applier.upgrade().inspect(|replica| apply_all(replica).unwrap());
+        }
+        Ok(())
+    });
+
+    replica.checkpoint().unwrap();
+
+    assert!(replica.log(LogId(5)).is_none() && replica.durable().logs.contains_key(&LogId(5)));
+    cut_often(&disk, &history);
+}
+
+#[test]
+fn no_checkpoint_follows_a_failed_sync_of_a_new_log() {
+    let history = new_logs();
+    let disk = MemoryDisk::new(true);
+    let replica = node::create(&disk);
+    follow(&replica, &history, 2, &mut 0).unwrap();
+    disk.intercept(|call, path| match call == Call::SyncDir && path.starts_with("/node/logs") {
+        true => Err(io::Error::from_raw_os_error(5)),
+        false => Ok(()),
+    });
+    replica.checkpoint().unwrap_err();
+    disk.intercept(|_, _| Ok(()));
+    replica.checkpoint().unwrap_err();
+    cut_often(&disk, &history);
+}
+
+#[test]
+fn a_log_whose_creation_met_a_full_disk_is_created_later() {
+    let history = new_logs();
+    let disk = MemoryDisk::new(true);
+    let replica = node::create(&disk);
+    (0..2).try_for_each(|_| receive(&replica, &history)).unwrap();
+    disk.intercept(|call, path| match call == Call::Create && path.ends_with("0.index") {
+        true => Err(io::Error::from_raw_os_error(28)),
+        false => Ok(()),
+    });
+    assert!(apply_all(&replica).unwrap_err().is_full_disk());
+    disk.intercept(|_, _| Ok(()));
+    apply_all(&replica).and_then(|()| replica.checkpoint()).unwrap();
+    cut_often(&disk, &history);
+}
