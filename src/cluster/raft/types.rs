@@ -30,15 +30,16 @@ openraft::declare_raft_types!(
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Data {
     Entry(EntryKind, Bytes),
-    /// An unreadable entry. At its start openraft reads some old entries, but only needs their IDs.
-    Damaged,
+    /// Stands for data that is left in the WAL, because openraft needs only the entry's ID, or because it is damaged.
+    /// It is never stored, sent or applied.
+    Unread,
 }
 
 impl fmt::Display for Data {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Data::Entry(kind, bytes) => write!(f, "{kind:?} of {} bytes", bytes.len()),
-            Data::Damaged => write!(f, "a damaged entry"),
+            Data::Unread => write!(f, "an unread entry"),
         }
     }
 }
@@ -47,8 +48,8 @@ impl fmt::Display for Data {
 pub(crate) fn wal_entry(entry: &EntryOf<Types>) -> Result<Option<WalEntry<'_>>, LogError> {
     match &entry.payload {
         EntryPayload::Normal(Data::Entry(kind, bytes)) => Ok(Some(WalEntry { kind: *kind, bytes })),
-        EntryPayload::Normal(Data::Damaged) => {
-            let reason = "it is damaged in the WAL".to_owned();
+        EntryPayload::Normal(Data::Unread) => {
+            let reason = "it wasn't read from the WAL. This is a bug in proglog".to_owned();
             Err(LogError::EntryRefused { index: entry.log_id.index, reason })
         }
         EntryPayload::Blank | EntryPayload::Membership(_) => Ok(None),

@@ -21,24 +21,24 @@ use crate::wire::peers::EntriesRequest;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Links {
-    /// Returns a prefix of the range. `term` is the first entry's term.
+    /// Returns a prefix of the range, with at least one entry. `term` is the first entry's term.
     ///
-    /// The prefix is empty if no peer has the entry. openraft then sends a heartbeat, and reads again. The read must not
-    /// wait for a copy: openraft holds back a purge, and all its later commands, until the read has ended.
+    /// Returns `None` after a pause if no peer has that entry. The read must not wait for a copy: openraft holds back a
+    /// purge, and all its later commands, until the read has ended.
     pub(crate) async fn fetch_entries(
         &self,
         range: Range<u64>,
         term: Option<u64>,
-    ) -> Vec<EntryOf<Types>> {
+    ) -> Option<Vec<EntryOf<Types>>> {
         for id in self.peer_table.ids() {
             match self.fetch_entries_from(id, &range, term).await {
-                Ok(entries) if !entries.is_empty() => return entries,
+                Ok(entries) if !entries.is_empty() => return Some(entries),
                 Ok(_) => {}
                 Err(error) => tracing::debug!(%error, "no copy of entry {}", range.start),
             }
         }
         sleep(RETRY_PAUSE).await;
-        Vec::new()
+        None
     }
 
     async fn fetch_entries_from(

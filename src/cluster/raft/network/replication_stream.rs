@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use futures_util::{Stream, StreamExt, stream};
+use openraft::EntryPayload;
 use openraft::errors::RPCError;
 use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::sync::mpsc;
@@ -14,7 +15,7 @@ use super::in_flight::{InFlightRequests, SentRange};
 use super::links::{ENTRIES_TIMEOUT, Link, unreachable, with_timeout};
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
-use crate::cluster::raft::types::Types;
+use crate::cluster::raft::types::{Data, Types};
 use crate::wire::peers;
 
 /// How long a peer may take to accept the stream.
@@ -103,9 +104,16 @@ where
         None
     }
 
-    async fn send(&mut self, request: AppendEntriesRequest<Types>) -> Result<(), Status> {
+    async fn send(&mut self, mut request: AppendEntriesRequest<Types>) -> Result<(), Status> {
         if self.link.links.quorum.is_stepping_down() {
             return Err(Status::unavailable("this leader steps down"));
+        }
+        // No node has an intact copy of the entry, so the peer gets only a heartbeat. To openraft, the response is a
+        // partial success. As after any such response, this stream ends, and the next one begins with the same entry.
+        if request.entries.iter().any(|it| matches!(it.payload, EntryPayload::Normal(Data::Unread)))
+        {
+            request.entries.clear();
+            self.is_complete = true;
         }
         self.in_flight.add(SentRange::of(&request));
         let message = self.link.message_of(request).await?;

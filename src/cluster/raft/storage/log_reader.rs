@@ -1,21 +1,24 @@
-//! openraft's log reader, for replicating entries and for applying them.
+//! openraft's log reader. Only replication gets the data of entries from it.
+//!
+//! For all else, openraft collects entries by their number and not by their size: up to 1,024 before it applies them.
+//! So it gets only their IDs and memberships, and the state machine reads the data in pieces of a bounded size.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
+use std::sync::Arc;
 
-use futures_util::{Stream, TryStreamExt, stream};
+use futures_util::{Stream, stream};
 use openraft::storage::RaftLogReader;
 use openraft::type_config::alias::{EntryOf, VoteOf};
 use openraft::{Entry, EntryPayload};
 
-use super::shared_log::{SharedLog, blocking};
+use super::shared_log::{SharedLog, blocking, missing};
 use crate::cluster::peers::local_damage::is_local_failure;
 use crate::cluster::raft::network::links::Links;
 use crate::cluster::raft::types::{Data, Types, log_id, raft_entry, raft_vote};
-use crate::log::LogError;
-use crate::log::node::wal::{EntryId, MemberLog};
+use crate::log::node::wal::{EntryId, MemberLog, StoredEntry, StoredPayload};
 
 /// openraft reads the next message before it learns that the first one has failed.
 const N_KEPT_MESSAGES: usize = 2;
@@ -35,31 +38,44 @@ impl LogReader {
     }
 
     /// Reads a message from the disk, or from a peer if it is damaged here.
-    async fn read_message(&self, range: Range<u64>) -> io::Result<Vec<EntryOf<Types>>> {
+    ///
+    /// If no peer has it either, the message is its first entry without the data. openraft forbids an empty read, and
+    /// stops the node after a failed one. The replication stream sends a heartbeat in that entry's place, and openraft
+    /// then reads again.
+    async fn read_message(&mut self, range: Range<u64>) -> io::Result<Vec<EntryOf<Types>>> {
         let start = range.start;
-        match (self.log.read(range.clone()).await, &self.links) {
+        let message = match (self.log.read(range.clone()).await, &self.links) {
             (Err(error), Some(links)) if is_local_failure(&error) => {
                 self.log.wal.note_damage(&error);
                 let id = blocking(&self.log.wal, move |member| member.id_at(start)).await;
-                Ok(links.fetch_entries(range, id.ok().flatten().map(|id| id.term)).await)
+                let id = id.ok().flatten();
+                let Some(copies) = links.fetch_entries(range, id.map(|id| id.term)).await else {
+                    let id = id.or_else(|| self.log.wal.inferred_id(start));
+                    return Ok(vec![without_data(
+                        &self.log.wal,
+                        id.ok_or_else(|| missing(start))?,
+                    )?]);
+                };
+                copies
             }
-            (read, _) => read.map_err(io::Error::other),
-        }
+            (read, _) => read.map_err(io::Error::other)?,
+        };
+        self.kept.push_front(message.clone());
+        self.kept.truncate(N_KEPT_MESSAGES);
+        Ok(message)
     }
 }
 
 impl RaftLogReader<Types> for LogReader {
-    /// Reads entries for their ids and memberships. Damaged ones before the checkpoint don't keep the node from
-    /// starting.
+    /// Returns entries without their data. Damaged ones before the checkpoint don't keep the node from starting.
     async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<EntryOf<Types>>>
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
         let range = indexes(&range);
         let entries = blocking(&self.log.wal, move |member| {
-            existing(member, range)
-                .filter_map(|index| read_one(member, index).transpose())
-                .collect()
+            let ids = existing(member, range).filter_map(|index| member.id_at(index).transpose());
+            ids.map(|id| Ok(without_data(member, id?))).collect()
         });
         entries.await?
     }
@@ -82,13 +98,10 @@ impl RaftLogReader<Types> for LogReader {
         if let Some(kept) = self.kept.iter().find(|kept| kept.first().map(index) == Some(start)) {
             return Ok(kept.iter().take_while(|entry| index(entry) < end).cloned().collect());
         }
-        let message = self.read_message(start..end).await?;
-        self.kept.push_front(message.clone());
-        self.kept.truncate(N_KEPT_MESSAGES);
-        Ok(message)
+        self.read_message(start..end).await
     }
 
-    /// Reads entries to apply them, some at a time. A damaged one stops the node.
+    /// Returns the entries that are to be applied, without their data, and without a read from the disk.
     async fn entries_stream<R>(
         &mut self,
         range: R,
@@ -96,31 +109,19 @@ impl RaftLogReader<Types> for LogReader {
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
-        let range = existing(&self.log.wal, indexes(&range));
-        let chunks = stream::try_unfold((self.log.clone(), range), async |(log, range)| {
-            if range.is_empty() {
-                return io::Result::Ok(None);
-            }
-            let entries = log.read(range.clone()).await.map_err(io::Error::other)?;
-            let missing = || io::Error::other(format!("entry {} isn't in the WAL", range.start));
-            let rest = entries.last().ok_or_else(missing)?.log_id.index + 1..range.end;
-            Ok(Some((stream::iter(entries.into_iter().map(Ok)), (log, rest))))
-        });
-        chunks.try_flatten()
+        let wal = Arc::clone(&self.log.wal);
+        let range = existing(&wal, indexes(&range));
+        stream::iter(range.map(move |index| {
+            without_data(&wal, wal.inferred_id(index).ok_or_else(|| missing(index))?)
+        }))
     }
 }
 
-/// Reads an entry, or only its id if it is damaged. `None` if it has been truncated meanwhile.
-fn read_one(
-    member: &MemberLog,
-    index: u64,
-) -> Result<Option<io::Result<EntryOf<Types>>>, LogError> {
-    match member.entries(index..index + 1, u64::MAX) {
-        Err(error) if is_local_failure(&error) => {
-            let id = member.id_at(index)?.ok_or(error)?;
-            Ok(Some(Ok(Entry { log_id: log_id(id), payload: EntryPayload::Normal(Data::Damaged) })))
-        }
-        entries => Ok(entries?.pop().map(raft_entry)),
+/// An entry with what the WAL has of it in memory, which is all of a membership or a blank entry.
+fn without_data(wal: &MemberLog, id: EntryId) -> io::Result<EntryOf<Types>> {
+    match wal.control_at(id.index) {
+        Some(control) => raft_entry(StoredEntry { id, payload: StoredPayload::Control(control) }),
+        None => Ok(Entry { log_id: log_id(id), payload: EntryPayload::Normal(Data::Unread) }),
     }
 }
 

@@ -25,7 +25,8 @@ use crate::log::node::replica::{Checkpoint, FrameSource, Replica, WalEntry};
 use crate::log::node::wal::{EntryId, MemberLog};
 use crate::log::{LogError, LogId, Offset};
 
-/// The read size for one replication request, counted without compression. A larger batch is sent alone.
+/// The read size for one replication request or one step of the applier, counted without compression. A larger entry is
+/// read alone.
 const MESSAGE_BYTES: usize = 1 << 20;
 
 /// Runs disk I/O on the blocking pool.
@@ -36,6 +37,11 @@ pub(crate) async fn blocking<S: Send + Sync + 'static, T: Send + 'static>(
     let storage = Arc::clone(storage);
     let called = spawn_blocking(move || call(&storage)).await;
     called.map_err(io::Error::other)?.map_err(io::Error::other)
+}
+
+/// The error for an entry that openraft counts on.
+pub(super) fn missing(index: u64) -> io::Error {
+    io::Error::other(format!("entry {index} isn't in the WAL"))
 }
 
 fn read_message(wal: &MemberLog, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {

@@ -2,6 +2,7 @@
 //!
 //! An entry's records are visible before its proposer gets the result.
 
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
@@ -9,12 +10,12 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
 
-use super::shared_log::{SharedLog, blocking};
+use super::shared_log::{SharedLog, blocking, missing};
 use crate::cluster::raft::messages::{snapshot, snapshot_meta};
 use crate::cluster::raft::types::Types;
 use crate::log::node::replica::Checkpoint;
 
-/// The most entries that are applied in one go. Fewer are if the next ones have to be read first.
+/// The most entries that are applied in one go. Fewer are if they are large.
 const MAX_APPLIED_TOGETHER: usize = 256;
 
 #[derive(Clone)]
@@ -32,17 +33,27 @@ impl RaftStateMachine<Types> for StateMachine {
         Ok((meta.last_log_id, meta.last_membership))
     }
 
+    /// The entries come without their data, which is read here, one piece at a time. So a backlog waits on the disk,
+    /// and not in memory. A damaged entry stops the node.
     async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
     {
         let mut chunks = entries.ready_chunks(MAX_APPLIED_TOGETHER);
         while let Some(chunk) = chunks.next().await {
-            let (entries, proposers): (Vec<_>, Vec<_>) =
-                chunk.into_iter().collect::<io::Result<_>>()?;
-            for (is_executed, proposer) in self.0.apply(entries).await?.into_iter().zip(proposers) {
-                if let Some(proposer) = proposer {
-                    proposer.send(is_executed);
+            let mut waiting = chunk.into_iter().collect::<io::Result<VecDeque<_>>>()?;
+            while let Some(start) = waiting.front().map(|(entry, _)| entry.log_id.index) {
+                let read = self.0.read(start..start + waiting.len() as u64).await;
+                let piece = read.map_err(io::Error::other)?;
+                if piece.is_empty() {
+                    return Err(missing(start));
+                }
+
+                let executed = self.0.apply(piece).await?;
+                for ((_, proposer), is_executed) in waiting.drain(..executed.len()).zip(executed) {
+                    if let Some(proposer) = proposer {
+                        proposer.send(is_executed);
+                    }
                 }
             }
         }

@@ -3,6 +3,7 @@
 //! - `suite`: openraft's own tests of a storage
 //! - `probes`: one test for each case that broke an earlier design
 //! - `alone`: a member without others
+//! - `reads`: what openraft reads from the WAL
 //!
 //! Helpers: `cluster` of three members, the `network` between them, a `device` below each, the `writers` with
 //! their `rounds`, and the `history` that all logs and responses have to agree on.
@@ -13,6 +14,7 @@ mod device;
 mod history;
 mod network;
 mod probes;
+mod reads;
 mod rounds;
 mod suite;
 mod writers;

@@ -118,7 +118,12 @@ impl RaftStateMachine<Types> for FilledStateMachine {
         S: Stream<Item = Result<EntryResponder<Types>>> + Unpin + Send,
     {
         let entries: Vec<EntryResponder<Types>> = entries.try_collect().await?;
-        let applied = entries.iter().map(|(entry, _)| entry.clone()).collect();
+        let applied = Vec::from_iter(entries.iter().map(|(entry, _)| entry.clone()));
+        // One case applies entries after it has purged them, so they can't be read from the log.
+        let purged = self.member.boundary().last;
+        if purged.is_some_and(|last| applied.iter().all(|entry| entry.log_id.index <= last.index)) {
+            return self.state_machine.0.apply(applied).await.map(drop);
+        }
         let lacking = lacking(&self.member, applied);
         types::append(&self.member, &lacking).map_err(std::io::Error::other)?;
         self.state_machine.apply(futures_util::stream::iter(entries.into_iter().map(Ok))).await

@@ -60,6 +60,24 @@ impl MemberLog {
         })
     }
 
+    /// Like [`MemberLog::id_at`] for an entry after the snapshot, but never reads. An old batch gets the term of the
+    /// control entry before it, since a leader begins its term with one.
+    pub(crate) fn inferred_id(&self, index: u64) -> Option<EntryId> {
+        let entries = self.index();
+        if !(entries.first_index()..entries.next_index()).contains(&index) {
+            return None;
+        }
+        match entries.find(index) {
+            Location::Exact(id, _) => Some(id),
+            Location::Before(_) => entries.id_without_record(index),
+        }
+    }
+
+    /// The content of the entry with this index, if it is a control entry. Never reads.
+    pub(crate) fn control_at(&self, index: u64) -> Option<Control> {
+        self.index().control(index).map(|entry| entry.control.clone())
+    }
+
     /// The ID of the batch `index`, read from its first record, which lies before `end`.
     fn batch_id(&self, index: u64, end: Offset) -> Result<Option<EntryId>, LogError> {
         let first = self.first_record_of(index, end)?;
