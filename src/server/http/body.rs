@@ -2,7 +2,6 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::thread::available_parallelism;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody};
@@ -17,6 +16,7 @@ use tokio::time::timeout;
 use super::request_error::RequestError;
 use crate::server::ServerConfig;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
+use crate::server::limits::permits::n_permits;
 
 /// The limits, and the memory that all bodies share.
 #[derive(Clone, Debug)]
@@ -63,7 +63,7 @@ impl BodyLimits {
             max_bytes: config.max_body_bytes,
             time: config.body_read_timeout,
             budget: ByteBudget::new(config.max_bodies_bytes),
-            decompressors: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
+            decompressors: Arc::new(Semaphore::new(n_permits(1))),
         }
     }
 

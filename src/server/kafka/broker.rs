@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread::available_parallelism;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
@@ -17,6 +16,7 @@ use crate::log::Release;
 use crate::server::ServerConfig;
 use crate::server::admission::Admission;
 use crate::server::limits::byte_budget::ByteBudget;
+use crate::server::limits::permits::n_permits;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::rejection_log::RejectionLog;
 use crate::service::LogRegistry;
@@ -122,7 +122,6 @@ impl Broker {
     ) -> Broker {
         let apis = ApiKey::ALL.iter().copied().map(Some).chain([None]);
         let of_api = |api| metrics.requests.of_named(PROTOCOL, method_name(api), NONE.name);
-        let n_cores = available_parallelism().map_or(2, usize::from);
         Broker {
             groups: Coordinator::new(Arc::clone(&logs), groups.retention),
             group_session_timeout: groups.session_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT),
@@ -134,8 +133,8 @@ impl Broker {
             fetch_budget: ByteBudget::new(config.max_bodies_bytes),
             watch_budget: ByteBudget::new(config.max_bodies_bytes),
             session_budget: ByteBudget::new(config.max_bodies_bytes),
-            decompressions: Arc::new(Semaphore::new(2 * n_cores)),
-            compressions: Arc::new(Semaphore::new(n_cores)),
+            decompressions: Arc::new(Semaphore::new(n_permits(2))),
+            compressions: Arc::new(Semaphore::new(n_permits(1))),
             response_budget: ResponseBudget::new(
                 config.max_record_bytes,
                 config.write_stall_timeout,

@@ -9,7 +9,6 @@
 //!   exhausted, the record is dropped, and read again when memory is free. A connection has one such response at a time.
 
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use super::byte_budget::{ByteBudget, Reservation, attach};
+use super::permits::n_permits;
 use crate::service::{ReadPermits, ServiceError};
 
 /// A response up to this size is sent even if there is no memory for it.
@@ -73,11 +73,10 @@ impl ResponseBudget {
     pub(crate) fn new(max_record_bytes: u64, max_wait: Duration) -> ResponseBudget {
         // At least two responses with the largest record, in base64 and with the JSON around it.
         let overflow_bytes = max_record_bytes.saturating_mul(4).max(MIN_OVERFLOW_BYTES);
-        let n_readers = thread::available_parallelism().map_or(2, usize::from).saturating_mul(2);
         ResponseBudget {
             shared: ByteBudget::new(SHARED_BYTES),
             overflow: ByteBudget::new(overflow_bytes),
-            readers: ReadPermits::new(n_readers),
+            readers: ReadPermits::new(n_permits(2)),
             max_wait,
         }
     }

@@ -44,7 +44,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 2,600 for the procedures that tests run as printed, each with its warnings.
     // Raised from 3,300 for the flags that the chart passes on.
     ("kubernetes.md", 3350),
-    ("logs.md", 1500),
+    // Its limits say how many logs stay open, and how much of the disk they reserve.
+    ("logs.md", 1530),
     // Raised from 500 for the health checks and the log messages.
     // Raised from 750 for what a scrape returns while the disk hangs.
     ("monitoring.md", 800),
@@ -58,7 +59,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("performance.md", 900),
     // Raised from 1,400 for the tables of limits, which tests check.
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.
-    ("reliability.md", 1950),
+    // Its table of memory includes the open logs, whose number follows from the limit of open files.
+    ("reliability.md", 1980),
     // Raised from 700 for the room that a cluster's WAL takes.
     // Raised from 800 for the dry run of a new limit.
     ("retention.md", 830),
