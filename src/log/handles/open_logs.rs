@@ -192,8 +192,8 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
     fn warn_of_thrashing(&self) {
         if !self.has_warned.swap(true, Ordering::Relaxed) {
             tracing::warn!(
-                "busy logs are being closed and opened again, which is slow: at most {} stay open; raise \
-                 --max-open-logs, and the limit of open files (`ulimit -Hn`) to 16 times that",
+                "busy logs are being closed and opened again, which is slow: at most {} stay open; raise the \
+                 limit of open files (`ulimit -Hn`) to 16 times the busy logs, and --max-open-logs if it is set",
                 self.max_open
             );
         }

@@ -16,11 +16,10 @@ pub(super) struct LogSetArgs {
     #[arg(long, env = "PROGLOG_MAX_LOGS", value_name = "N", default_value = "10000")]
     pub(super) max_logs: u64,
 
-    /// Keep at most this many named logs open; capped at a 16th of `ulimit -n`
+    /// Keep at most this many named logs open; capped at a 16th of `ulimit -Hn` [default: that cap]
     // Each takes three file descriptors. The least recently used log is closed.
-    #[arg(long, env = "PROGLOG_MAX_OPEN_LOGS", value_name = "N", default_value = "1024")]
-    #[arg(value_parser = parse_positive)]
-    max_open_logs: u64,
+    #[arg(long, env = "PROGLOG_MAX_OPEN_LOGS", value_name = "N", value_parser = parse_positive)]
+    max_open_logs: Option<u64>,
 
     /// Let cursors with a hold keep at most this much of a log beyond its retention
     #[arg(long, env = "PROGLOG_HOLD_BYTES", value_name = "SIZE", default_value = "10GiB")]
@@ -72,7 +71,8 @@ impl LogSetArgs {
         retention: Retention,
         file_limit: Option<u64>,
     ) -> LocalLogSetConfig {
-        let max_open_logs = self.max_open_logs.min(file_limit.map_or(u64::MAX, |limit| limit / 16));
+        let cap = file_limit.map_or(u64::MAX, |limit| limit / 16);
+        let max_open_logs = self.max_open_logs.unwrap_or(cap).min(cap);
         LocalLogSetConfig {
             retention,
             max_logs: self.max_logs,
@@ -84,5 +84,30 @@ impl LogSetArgs {
                 .find(|release| self.compatible_with.as_deref() == Some(release.name())),
             ..LocalLogSetConfig::default()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Serve {
+        #[command(flatten)]
+        logs: LogSetArgs,
+    }
+
+    #[test]
+    fn the_file_limit_decides_how_many_logs_stay_open_unless_the_flag_is_lower() {
+        let max_open = |line: &str, file_limit| {
+            let logs = Serve::parse_from(line.split(' ')).logs;
+            logs.to_config(Retention::default(), Some(file_limit)).max_open_logs
+        };
+        assert_eq!(max_open("serve", 65_536), 4096);
+        assert_eq!(max_open("serve", 1024), 64);
+        assert_eq!(max_open("serve --max-open-logs 100", 65_536), 100);
+        assert_eq!(max_open("serve --max-open-logs 100", 1024), 64);
     }
 }

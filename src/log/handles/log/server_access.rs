@@ -26,11 +26,6 @@ impl Log {
         self.writer().lower_segment_bytes(max_bytes);
     }
 
-    /// Reserves at most this much disk space ahead of the records. It is for a process that fills many logs at a time.
-    pub(crate) fn limit_reserving(&self, max_bytes: u64) {
-        self.writer().limit_reserving(max_bytes);
-    }
-
     /// Frees the disk space that is reserved ahead of the records, and reserves no more in the active segment.
     pub(crate) fn release_preallocation(&self) {
         self.writer().release_preallocation();

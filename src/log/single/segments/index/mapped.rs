@@ -4,9 +4,10 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use super::entry::{ENTRY_BYTES, Entry, EntryBytes, RELATIVE_BYTES};
+use super::entry::{ENTRY_BYTES, Entry, EntryBytes, RELATIVE_BYTES, read_entry};
 use crate::log::base::system::fs::{self, Access, StorageFile};
 use crate::log::base::system::mmap::Mapping;
+use crate::log::base::system::quota::{Quota, Share};
 use crate::log::base::system::threading::Mutex;
 use crate::log::base::types::{Position, RelativeOffset};
 
@@ -15,6 +16,11 @@ const WORDS_PER_ENTRY: usize = 3;
 /// Entries in one mapping. They take 3 MiB, a multiple of both the page size and the entry size.
 const CHUNK_ENTRIES: u64 = 256 << 10;
 const CHUNK_BYTES: u64 = CHUNK_ENTRIES * ENTRY_BYTES;
+
+/// The chunks that are mapped in the whole process. By default Linux allows it 65,530 mappings, which its threads and its
+/// allocator need, too. Thousands of open logs could take them all, so further chunks are read and written with system
+/// calls.
+static MAPPINGS: Quota = Quota::new(32 << 10);
 
 /// An index doubles, beginning with one page, but one call reserves at most this much for further entries.
 const MAX_RESERVE_STEP_BYTES: u64 = 4 << 20;
@@ -40,6 +46,8 @@ pub(in crate::log) struct MappedIndex {
     /// with `pwrite`, which returns an error instead.
     access: Access,
     chunks: Box<[OnceLock<Mapping>]>,
+    /// The number of chunks that are mapped.
+    mappings: Share,
     /// Entries that aren't written yet; see [`MappedIndex::hold`].
     held: Mutex<HeldEntries>,
 }
@@ -66,7 +74,7 @@ impl MappedIndex {
         let chunks = (0..n_chunks).map(|_| OnceLock::new()).collect();
         let is_stored = access != Access::Read && file.is_overwritten_in_place();
         let access = if is_stored { Access::ReadWrite } else { Access::Read };
-        MappedIndex { file, access, chunks, held: Mutex::default() }
+        MappedIndex { file, access, chunks, mappings: MAPPINGS.share(), held: Mutex::default() }
     }
 
     /// The number of entries that the chunks can hold.
@@ -81,7 +89,9 @@ impl MappedIndex {
     /// Loads entry `relative`, which has to lie inside the file.
     #[inline]
     pub(super) fn load(&self, relative: u64) -> Option<Entry> {
-        let mapping = self.chunk(relative).ok()?;
+        let Some(mapping) = self.chunk(relative).ok()? else {
+            return read_entry(&*self.file, relative).ok()?;
+        };
         let word = word_of(relative);
         let high = u64::from(mapping.load(word + 1));
         let low = u64::from(mapping.load(word + 2));
@@ -169,26 +179,27 @@ impl MappedIndex {
 
     /// Writes the entries of one group of batches, of which the first is entry `first`.
     pub(in crate::log) fn store(&self, first: u64, entries: &[EntryBytes]) -> io::Result<()> {
-        if self.access != Access::Read && entries.len() < MIN_WRITTEN_ENTRIES {
-            self.store_each(first, entries)?;
-        } else {
+        let prefers_mapping = self.access != Access::Read && entries.len() < MIN_WRITTEN_ENTRIES;
+        let is_stored = prefers_mapping && self.store_each(first, entries)?;
+        if !is_stored {
             self.write(first, entries)?;
         }
         self.release_full_chunks(first, entries.len() as u64);
         Ok(())
     }
 
-    /// Writes entries through the mapping, from the last one to the first.
-    fn store_each(&self, first: u64, entries: &[EntryBytes]) -> io::Result<()> {
+    /// Writes entries through the mapping, from the last one to the first. Returns `false` if it has stopped at a chunk
+    /// that isn't mapped.
+    fn store_each(&self, first: u64, entries: &[EntryBytes]) -> io::Result<bool> {
         for (number, entry) in entries.iter().enumerate().rev() {
             let relative = first + number as u64;
-            let mapping = self.chunk(relative)?;
+            let Some(mapping) = self.chunk(relative)? else { return Ok(false) };
             let (words, _) = entry.as_chunks();
             for (word, bytes) in words.iter().enumerate().rev() {
                 mapping.store(word_of(relative) + word, u32::from_be_bytes(*bytes));
             }
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Writes entries with `pwrite`.
@@ -226,22 +237,55 @@ impl MappedIndex {
         }
     }
 
-    /// The mapping that holds entry `relative`.
+    /// The mapping that holds entry `relative`; `None` if the process has too many mappings to add it.
     #[inline]
-    fn chunk(&self, relative: u64) -> io::Result<&Mapping> {
+    fn chunk(&self, relative: u64) -> io::Result<Option<&Mapping>> {
         let number = relative / CHUNK_ENTRIES;
         let chunk = self.chunks.get(number as usize).ok_or(io::ErrorKind::InvalidInput)?;
         if let Some(mapping) = chunk.get() {
-            return Ok(mapping);
+            return Ok(Some(mapping));
+        }
+        if self.mappings.available() == 0 {
+            return Ok(None);
         }
         let mapping = self.file.map(number * CHUNK_BYTES, CHUNK_BYTES as usize, self.access)?;
         // If another thread has mapped the chunk meanwhile, its mapping is used and this one
         // dropped.
-        Ok(chunk.get_or_init(|| mapping))
+        Ok(Some(chunk.get_or_init(|| {
+            self.mappings.add(1);
+            mapping
+        })))
     }
 }
 
 /// The number of an entry's first word in its chunk.
 fn word_of(relative: u64) -> usize {
     (relative % CHUNK_ENTRIES) as usize * WORDS_PER_ENTRY
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_beyond_the_quota_of_mappings_are_stored_and_loaded_all_the_same() {
+        static ONE_MAPPING: Quota = Quota::new(1);
+        let index = MappedIndex::new(fs::file_of(&[]), Access::ReadWrite, 2 * CHUNK_ENTRIES);
+        let index = MappedIndex { mappings: ONE_MAPPING.share(), ..index };
+        let numbers = CHUNK_ENTRIES - 2..CHUNK_ENTRIES + 2;
+        let entries = Vec::from_iter(numbers.clone().map(|number| {
+            Entry { relative: RelativeOffset(number as u32), position: Position(number * 30) }
+                .to_bytes()
+        }));
+        index.reserve(0, numbers.end, false).expect("room");
+
+        // The second chunk gets the mapping, since entries are stored from the last to the first.
+        index.store(numbers.start, &entries).expect("stored");
+
+        let loaded = numbers.filter_map(|number| index.load(number)).map(Entry::to_bytes);
+        assert_eq!(Vec::from_iter(loaded), entries);
+        assert_eq!(index.chunks.iter().filter_map(OnceLock::get).count(), 1);
+        drop(index);
+        assert_eq!(ONE_MAPPING.share().available(), 1);
+    }
 }

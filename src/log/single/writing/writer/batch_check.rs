@@ -97,11 +97,6 @@ impl Writer {
         self.config.segment_bytes = self.config.segment_bytes.min(max_bytes);
     }
 
-    /// Lowers the number of bytes that are reserved ahead of the records.
-    pub(in crate::log) fn limit_reserving(&mut self, max_bytes: u64) {
-        self.preallocation.limit_reserving(max_bytes);
-    }
-
     /// Whether the next segment has to be started before a batch of this size is staged.
     pub(in crate::log) fn is_full_for(&self, size: BatchSize) -> bool {
         let n_records = self.next.since(self.active.base);

@@ -8,6 +8,7 @@
 //! Errors are ignored here: if something is wrong, the write that needs the space reports it.
 
 use crate::log::base::system::fs::{self, StorageFile};
+use crate::log::base::system::quota::{Quota, Share};
 
 /// No blocks are reserved until this store has got so many bytes since the log was opened.
 const MIN_RESERVING_BYTES: u64 = 1 << 20;
@@ -17,6 +18,16 @@ const MAX_RESERVED_BYTES: u64 = 32 << 20;
 
 /// A call reserves at most one in this many of the disk's free bytes, so that several busy logs don't fill it.
 const FREE_SPACE_DIVISOR: u64 = 64;
+
+/// The bytes that all logs of the process reserve ahead of their records.
+static RESERVED_BYTES: Quota = Quota::new(1 << 30);
+
+/// A call takes at most one in this many of the bytes that are left of that quota. Each gives its log's last share back
+/// first, so the shares of busy logs become equal.
+const QUOTA_DIVISOR: u64 = 16;
+
+/// A smaller share isn't worth the system calls.
+const MIN_SHARE_BYTES: u64 = 64 << 10;
 
 /// Zeros are written only after this many writes that are synced, since they don't pay for a writer that syncs
 /// rarely.
@@ -37,7 +48,7 @@ const FIRST_ZEROED_BYTES: u64 = 4 << 10;
 const MAX_ZEROED_WRITE_BYTES: u64 = MAX_ZEROED_BYTES / 8;
 
 /// How far the active store is preallocated.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct Preallocation {
     /// The end of the zeros. Not above the content if there are none.
     zeroed: u64,
@@ -46,31 +57,27 @@ pub(super) struct Preallocation {
     n_synced_writes: u32,
     /// The bytes of all writes since the log was opened.
     n_written_bytes: u64,
-    /// The most bytes that are reserved beyond a write.
-    max_reserved_bytes: u64,
+    /// The bytes that the last call has reserved beyond its write.
+    share: Share,
 }
 
 impl Preallocation {
     /// A store whose file and blocks end at `position`.
-    pub(super) const fn none(position: u64) -> Self {
+    pub(super) fn none(position: u64) -> Self {
         Preallocation {
             zeroed: position,
             reserved: position,
             n_synced_writes: 0,
             n_written_bytes: 0,
-            max_reserved_bytes: MAX_RESERVED_BYTES,
+            share: RESERVED_BYTES.share(),
         }
-    }
-
-    /// Reserves at most this many bytes ahead from now on.
-    pub(super) fn limit_reserving(&mut self, max_bytes: u64) {
-        self.max_reserved_bytes = self.max_reserved_bytes.min(max_bytes);
     }
 
     /// Notes that the file and its blocks end at `position` now.
     pub(super) fn reset(&mut self, position: u64) {
         self.zeroed = position;
         self.reserved = position;
+        self.share.clear();
     }
 
     /// Whether the file or its blocks may reach past `position`.
@@ -97,8 +104,15 @@ impl Preallocation {
             return;
         }
         let spare_bytes = store.available_bytes().unwrap_or(u64::MAX) / FREE_SPACE_DIVISOR;
-        let to = (needed + n_before.min(self.max_reserved_bytes).min(spare_bytes)).min(end);
+        self.share.clear();
+        let share_bytes = self.share.available() / QUOTA_DIVISOR;
+        if share_bytes < MIN_SHARE_BYTES {
+            return;
+        }
+        let ahead_bytes = n_before.min(MAX_RESERVED_BYTES).min(spare_bytes).min(share_bytes);
+        let to = (needed + ahead_bytes).min(end);
         self.reserved = to;
+        self.share.add(to - needed);
         if store.reserve_ahead(to).is_err() {
             // The call may have taken the last free blocks of the disk. No more are reserved in this
             // segment.
@@ -121,6 +135,7 @@ impl Preallocation {
             self.zeroed = position;
         }
         self.reserved = u64::MAX;
+        self.share.clear();
         is_truncated
     }
 
@@ -157,16 +172,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_more_is_reserved_than_the_limit_allows() {
+    fn all_logs_together_reserve_no_more_than_the_quota() {
+        const LIMIT: u64 = 8 << 20;
+        static QUOTA: Quota = Quota::new(LIMIT);
         let store = fs::file_of(&[]);
-        let mut preallocation = Preallocation::none(0);
-        preallocation.limit_reserving(4096);
-        for position in [0, MIN_RESERVING_BYTES] {
-            preallocation.reserve(&*store, position, MIN_RESERVING_BYTES, u64::MAX);
+        // A system that can't reserve blocks, such as macOS, needs no quota.
+        if store.reserve_ahead(1).is_err() {
+            return;
         }
-        // On a system that can't reserve blocks, such as macOS, the first attempt is the last.
-        let can_reserve = store.reserve_ahead(1).is_ok();
-        let expected = if can_reserve { 2 * MIN_RESERVING_BYTES + 4096 } else { u64::MAX };
-        assert_eq!(preallocation.reserved, expected);
+        let busy_log = || {
+            let mut log = Preallocation { share: QUOTA.share(), ..Preallocation::none(0) };
+            for position in [0, MIN_RESERVING_BYTES] {
+                log.reserve(&*store, position, MIN_RESERVING_BYTES, u64::MAX);
+            }
+            log
+        };
+        let ahead_bytes =
+            |log: &Preallocation| log.reserved.saturating_sub(2 * MIN_RESERVING_BYTES);
+
+        let mut logs = Vec::from_iter((0..10_000).map(|_| busy_log()));
+        let first_bytes = ahead_bytes(&logs[0]);
+        assert!(logs.iter().map(ahead_bytes).sum::<u64>() <= LIMIT);
+
+        // Logs that are closed or begin a segment leave their share to others.
+        logs.truncate(1);
+        logs[0].reset(0);
+        assert_eq!(ahead_bytes(&busy_log()), first_bytes);
     }
 }
