@@ -107,6 +107,8 @@ const ADDED_METHODS: &[&str] = &[
     "AppendToRestore",
     "PublishRestore",
     "CheckRestore",
+    "ReplaceTopics",
+    "CancelRestore",
     "ListGroups",
     "GetGroup",
     "ResetGroup",

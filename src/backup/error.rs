@@ -60,7 +60,7 @@ pub(crate) enum BackupError {
          in common, so this may be the wrong source, and the backup wasn't changed",
         quoted(backup.as_os_str())
     )]
-    NothingInCommon { log: LogName, lacks_whole_topic: bool, backup: PathBuf },
+    NothingInCommon { log: LogName, backup: PathBuf },
 
     #[error("the source has removed {} of {log}, which the backup lacks", offset_range(lost))]
     Gap { log: LogName, lost: Range<Offset> },

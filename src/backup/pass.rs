@@ -363,7 +363,10 @@ impl<'a> BackupPass<'a> {
         {
             return Err(match mismatch {
                 Some(number) => outcome.failures.remove(number),
-                None => self.nothing_in_common(&lacking, catalog),
+                None => BackupError::NothingInCommon {
+                    log: lacking[0].clone(),
+                    backup: self.path.to_owned(),
+                },
             });
         }
         // A log that was deleted and created again doesn't count as deleted. Its old copy is set aside later, not
@@ -371,15 +374,6 @@ impl<'a> BackupPass<'a> {
         let listed_names = BTreeSet::from_iter(listed.iter().map(|log| &log.name));
         lacking.retain(|name| !listed_names.contains(name));
         Ok(lacking)
-    }
-
-    /// The error for a source that lacks these logs of the backup, whose catalog is `own`. It names the first of them.
-    fn nothing_in_common(&self, lacking: &[LogName], own: &Catalog) -> BackupError {
-        let log = lacking[0].clone();
-        let partitions = own.topic(&log.topic_name()).unwrap_or_default();
-        let lacks_whole_topic =
-            partitions.len() > 1 && partitions.iter().all(|log| lacking.contains(&log.name));
-        BackupError::NothingInCommon { log, lacks_whole_topic, backup: self.path.to_owned() }
     }
 
     fn has_prunable(&self, log: &Checked) -> bool {

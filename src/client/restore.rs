@@ -1,15 +1,17 @@
-//! The check and the three steps of restoring topics, which `log/copies/restore` explains. Each can safely be retried.
+//! The check and the steps of restoring topics, which `log/copies/restore` explains. Each can safely be retried.
 
 use tonic::{Code, Status};
 
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError};
-use crate::log::copies::restore::RestoredLog;
-use crate::log::{LogId, Offset};
+use crate::log::copies::restore::{RestoredLog, Swap};
+use crate::log::{LogId, LogName, Offset};
 use crate::service::UPGRADE_NEEDED;
 use crate::wire::status::with_code;
 use crate::wire::v1;
+
+const CANT_REPLACE: &str = "the server can't replace topics, which needs version 0.1.7";
 
 impl Client {
     /// Makes the checks of [`Client::begin_restore`] as if the topics' names were free, and changes nothing.
@@ -20,9 +22,16 @@ impl Client {
     ) -> Result<v1::CheckRestoreResponse, ClientError> {
         let request = &v1::RestoreRequest { accept_loss, ..v1::RestoreRequest::of(logs) };
         let too_old = "the server can't check a restore beforehand, which needs version 0.1.6";
+        let is_replacement = logs.iter().any(|log| log.entry.is_replacement);
         let call = |mut connection: Connection| async move {
             let checked = connection.logs.check_restore(request.clone()).await;
-            checked.map_err(|status| explain_with(status, too_old))
+            checked.map_err(|status| {
+                // Version 0.1.6 doesn't know the mark of a replacement, and rejects the entry as malformed.
+                if is_replacement && status.message().contains("entry of a log can't be read") {
+                    return upgrade_needed(CANT_REPLACE);
+                }
+                explain_with(status, too_old)
+            })
         };
         self.unbound().call_with_retries(call).await
     }
@@ -82,6 +91,29 @@ impl Client {
         };
         self.unbound().call_with_retries(call).await.map(drop)
     }
+
+    pub(crate) async fn replace_topics(&self, swap: &Swap) -> Result<(), ClientError> {
+        let request = &v1::ReplaceTopicsRequest::of(swap);
+        let call = |mut connection: Connection| async move {
+            let replaced = connection.logs.replace_topics(request.clone()).await;
+            replaced.map_err(|status| explain_with(status, CANT_REPLACE))
+        };
+        self.unbound().call_with_retries(call).await.map(drop)
+    }
+
+    /// Drops the staged logs of topics. An id has to be that of the topic's first staged log.
+    pub(crate) async fn cancel_restore(
+        &self,
+        topics: &[(LogName, Option<LogId>)],
+    ) -> Result<(), ClientError> {
+        let request = &v1::CancelRestoreRequest::of(topics);
+        let too_old = "the server can't cancel a restore, which needs version 0.1.7";
+        let call = |mut connection: Connection| async move {
+            let cancelled = connection.logs.cancel_restore(request.clone()).await;
+            cancelled.map_err(|status| explain_with(status, too_old))
+        };
+        self.unbound().call_with_retries(call).await.map(drop)
+    }
 }
 
 /// Says what it means if a server lacks these methods.
@@ -93,5 +125,9 @@ fn explain_with(status: Status, message: &str) -> Status {
     if status.code() != Code::Unimplemented {
         return status;
     }
+    upgrade_needed(message)
+}
+
+fn upgrade_needed(message: &str) -> Status {
     with_code(Code::FailedPrecondition, UPGRADE_NEEDED, message, "upgrade it")
 }

@@ -193,7 +193,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         )
         | CatalogError::NoSuchCursor { .. } => row(StatusCode::NOT_FOUND, Code::NotFound),
         // Error `log_exists`: A log already has this name.
-        // Error `topic_exists`: A topic already has this name. `topics restore` never adds to an existing topic.
+        // Error `topic_exists`: A topic already has this name. `topics restore` needs `--replace` then.
         CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
             row(StatusCode::CONFLICT, Code::AlreadyExists)
         }
@@ -211,13 +211,17 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         // docs/topics.md#holes.
         // Error `topic_restoring`: The topic's restore is unfinished. Kafka's clients get `UNKNOWN_TOPIC_OR_PARTITION`.
         // See docs/undo.md.
+        // Error `topic_replacing`: The topic can't be deleted, or gain or lose a partition, until
+        // `topics restore --replace` has finished, or `--cancel` has ended it. Kafka's clients get `POLICY_VIOLATION`.
+        // Error `topic_busy`: `topics restore --replace` hasn't caught up with the topic's producers, and has left the
+        // topic as it is.
         // Error `beyond_retention`: A partition of a restored topic exceeds the topic's or the server's limit of age or
-        // size, so retention could remove its records at once. See docs/undo.md#before-you-begin.
+        // size, so retention could remove its records at once. See docs/undo.md#bring-the-topic-back.
         // Error `restore_too_large`: A restore would fill a disk beyond `--disk-low`, or to within five points of
         // `--disk-high`. See docs/undo.md#limits-of-topics-restore.
         // Error `partitioner_mismatch`: The topic's keys were placed by another partitioner. See docs/topics.md.
         // Error `group_active`: The group has members or an open transaction, whose commit would undo the change.
-        // `topics restore` gets this error if a member of any group subscribes to the topic.
+        // Without `--replace`, `topics restore` gets this error if a member of any group subscribes to the topic.
         // Error `transaction_not_open`: The transactional id has no open transaction to abort.
         // Error `catalog_full`: The catalog, which lists logs, cursors and groups, has reached its size limit. See
         // docs/topics.md#a-full-catalog.
@@ -226,12 +230,19 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::TooManyPartitions { .. }
         | CatalogError::TopicHasHole { .. }
         | CatalogError::TopicRestoring { .. }
+        | CatalogError::TopicReplacing { .. }
+        | CatalogError::TopicBusy { .. }
         | CatalogError::BeyondRetention { .. }
         | CatalogError::RestoreTooLarge { .. }
         | CatalogError::PartitionerMismatch { .. }
         | CatalogError::GroupActive { .. }
         | CatalogError::Transaction(_)
         | CatalogError::Full { .. } => row(StatusCode::CONFLICT, Code::FailedPrecondition),
+        // Error `topic_paused`: `topics restore --replace` pauses the topic's appends for up to three seconds. Retry.
+        // Kafka's clients get `NOT_LEADER_OR_FOLLOWER`.
+        CatalogError::TopicPaused { .. } => {
+            temporary(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, 1)
+        }
         // Error `catalog_damaged`: The catalog of logs is damaged. See docs/logs.md#a-damaged-catalog.
         // Error `log_missing`: The log's directory is missing.
         CatalogError::Damaged { .. } | CatalogError::LogMissing { .. } => {

@@ -54,6 +54,8 @@ impl ErrorClass {
             | "topic_exists"
             | "topic_has_hole"
             | "topic_restoring"
+            | "topic_replacing"
+            | "topic_busy"
             | "beyond_retention"
             | "restore_too_large"
             | "too_many_partitions"

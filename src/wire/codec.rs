@@ -93,18 +93,40 @@ impl MessageLimits for v1::ProduceRequest {
 
 impl MessageLimits for v1::RestoreRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
-        let n_logs = RecordCount::decode(message).map_err(malformed)?.records.len();
-        if n_logs > MAX_PARTITIONS as usize {
-            let text = format!("{n_logs} partitions are more than {MAX_PARTITIONS}");
-            return Err(with_code(
-                Code::InvalidArgument,
-                "bad_restore",
-                &text,
-                "restore fewer topics at a time",
-            ));
-        }
-        Ok(())
+        check_partitions(RecordCount::decode(message).map_err(malformed)?.records.len())
     }
+}
+
+impl MessageLimits for v1::CancelRestoreRequest {
+    fn check(message: &[u8]) -> Result<(), Status> {
+        check_partitions(RecordCount::decode(message).map_err(malformed)?.records.len())
+    }
+}
+
+impl MessageLimits for v1::ReplaceTopicsRequest {
+    fn check(message: &[u8]) -> Result<(), Status> {
+        let counts = ReplacementCounts::decode(message).map_err(malformed)?;
+        check_partitions(counts.logs.len().max(counts.live.len()))
+    }
+}
+
+/// A request to replace topics, whose logs are only counted.
+#[derive(Clone, PartialEq, Message)]
+struct ReplacementCounts {
+    #[prost(message, repeated, tag = "1")]
+    logs: Vec<()>,
+    #[prost(message, repeated, tag = "2")]
+    live: Vec<()>,
+}
+
+/// Limits the logs of one restore.
+fn check_partitions(n_logs: usize) -> Result<(), Status> {
+    if n_logs > MAX_PARTITIONS as usize {
+        let text = format!("{n_logs} partitions are more than {MAX_PARTITIONS}");
+        let hint = "restore fewer topics at a time";
+        return Err(with_code(Code::InvalidArgument, "bad_restore", &text, hint));
+    }
+    Ok(())
 }
 
 impl MessageLimits for v1::ProduceBatchRequest {

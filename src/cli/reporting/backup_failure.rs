@@ -92,9 +92,7 @@ fn hint(error: &BackupError) -> Option<String> {
         BackupError::BackupOfKafka { .. } => "continue it with --kafka, or name another directory as DEST".into(),
         BackupError::DirectoryOfServer { .. } => "name another directory as DEST".into(),
         BackupError::Mismatch { .. } => NEW_BACKUP.into(),
-        BackupError::NothingInCommon { log, lacks_whole_topic, backup } => {
-            restore_or_delete(log, *lacks_whole_topic, backup)
-        }
+        BackupError::NothingInCommon { log, backup } => restore_or_begin_anew(log, backup),
         BackupError::Gap { log, lost } if lost.end.since(lost.start) <= MAX_GAP_RECORDS => format!(
             "add --accept-loss to accept that the backup never gets {} of {log}, which it then marks as lost; or \
              start another backup in a new directory",
@@ -160,18 +158,14 @@ fn hint_for_destination(error: &LogError, backup: &Path) -> Option<String> {
     }
 }
 
-fn restore_or_delete(log: &LogName, lacks_whole_topic: bool, backup: &Path) -> String {
-    let command = if lacks_whole_topic {
-        format!("topics delete {}", log.topic_name())
-    } else {
-        format!("logs delete {log}")
-    };
+/// The backup may have the only copy of this log, so the hint doesn't offer to delete it.
+fn restore_or_begin_anew(log: &LogName, backup: &Path) -> String {
     let dir = quoted(backup.as_os_str());
     let topic = log.topic();
     format!(
         "check that this is the right source. If {topic} was lost or deleted by mistake, `proglog topics restore \
-         {topic} --from {dir} --server HOST:PORT` brings it back. For further backups, name a new directory, or give \
-         up the old records with `proglog -d {dir} {command} --yes`"
+         {topic} --from {dir} --replace --server HOST:PORT` brings it back, and keeps the records that it has got \
+         since. For further backups, keep {dir} and name a new directory"
     )
 }
 

@@ -19,7 +19,7 @@ pub(crate) const TOPIC: &str = "--topic";
 
 /// The flags with which each command names its target. The first row that fits counts. The commands without a row
 /// take none, or never mean the caller's directory, as `restore` and `serve` in a hint.
-const TARGET_FLAGS: [(&str, &[&str]); 22] = [
+const TARGET_FLAGS: [(&str, &[&str]); 24] = [
     ("append", &[DIR, SERVER, LOG, TOPIC]),
     ("read", &[DIR, SERVER, LOG, TOPIC]),
     ("info", &[DIR, SERVER, LOG, TOPIC]),
@@ -32,6 +32,8 @@ const TARGET_FLAGS: [(&str, &[&str]); 22] = [
     ("cursors", &[DIR, SERVER, LOG]),
     ("backup", &[DIR, SERVER, LOG]),
     ("logs", &[DIR, SERVER]),
+    ("topics restore --cancel", &[SERVER]),
+    ("topics restore --replace", &[SERVER]),
     ("topics restore", &[]),
     ("topics", &[DIR, SERVER]),
     ("groups", &[DIR, SERVER]),

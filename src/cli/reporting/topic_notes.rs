@@ -32,7 +32,7 @@ pub(crate) fn describe_restore(restore: &crate::wire::v1::UnfinishedRestore) -> 
     let topic = &restore.topic;
     format!(
         "the restore of topic {topic} is unfinished, and takes {}. If it was abandoned, repeat it, or drop it with \
-         `proglog topics delete {topic} --yes`",
+         `proglog topics restore --cancel {topic}`",
         super::output::binary_bytes(restore.size_bytes)
     )
 }

@@ -36,9 +36,8 @@ impl Target {
         match self {
             Target::Directory(dir) => {
                 let catalog = dir.catalog()?.load()?;
-                logs.extend(
-                    catalog.staged_logs().map(|log| dir.summary(&catalog, log).into_staged()),
-                );
+                let hidden = catalog.staged_logs().filter(|log| catalog.is_restoring(&log.name));
+                logs.extend(hidden.map(|log| dir.summary(&catalog, log).into_staged()));
             }
             #[cfg(feature = "program")]
             Target::Server(_) => {}

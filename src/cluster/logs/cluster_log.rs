@@ -134,6 +134,8 @@ impl LocalCopy for ClusterLog {
             None | Some(ServiceError::Failed(LogError::NoLeader)) => {}
             Some(rejection) => return Err(rejection.clone()),
         }
+        // The leader checks this again. But a Kafka connection has to know before it submits its next batch.
+        self.frontend.member.sequencer.pauses.check(&self.log.name, self.log.id)?;
         let queue = &self.frontend.queue;
         let deadline = Submission::deadline();
         let (ticket, pending) = queue.admit(append.size, self.meter.start()).await?;

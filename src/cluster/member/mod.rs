@@ -3,6 +3,7 @@
 //! - `config`, `node_state`: the configuration, and the state that exists before there is a cluster
 //! - `local_member`, `membership_guard`, `transfer`: truncation, membership changes, leadership transfer
 //! - `request`, `sequencer`, `decider`, `compressor`, `outcome`: the write path, which turns requests into Raft entries
+//! - `pauses`: rejects the appends to a topic for a moment while it is replaced
 //! - `checkpoints`, `snapshot_copy`, `snapshot_fetch`, `receiving`: compacting the WAL, and catching up without it
 //! - `producer_scans`: completes producer tables in the background
 //! - `divergence`: compares what the nodes have executed
@@ -20,6 +21,7 @@ pub(super) mod local_member;
 pub(super) mod membership_guard;
 pub(super) mod node_state;
 pub(super) mod outcome;
+mod pauses;
 pub(super) mod producer_scans;
 mod receiving;
 pub(super) mod request;

@@ -108,6 +108,9 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
                 | CatalogError::NoSuchTopic { name }
                 | CatalogError::TopicExists { name }
                 | CatalogError::TopicRestoring { name }
+                | CatalogError::TopicReplacing { name }
+                | CatalogError::TopicBusy { name }
+                | CatalogError::TopicPaused { name }
                 | CatalogError::BadRestore { reason: name }
                 | CatalogError::TopicHasHole { name, .. }
                 | CatalogError::NoSuchCursor { name }
@@ -198,6 +201,9 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
         "no_such_topic" => CatalogError::NoSuchTopic { name }.into(),
         "topic_exists" => CatalogError::TopicExists { name }.into(),
         "topic_restoring" => CatalogError::TopicRestoring { name }.into(),
+        "topic_replacing" => CatalogError::TopicReplacing { name }.into(),
+        "topic_busy" => CatalogError::TopicBusy { name }.into(),
+        "topic_paused" => CatalogError::TopicPaused { name }.into(),
         "bad_restore" => CatalogError::BadRestore { reason: name }.into(),
         "topic_has_hole" => CatalogError::TopicHasHole { name, partition: small(number) }.into(),
         "bad_partitions" => {
@@ -263,6 +269,9 @@ mod tests {
             CatalogError::NoSuchTopic { name: name() }.into(),
             CatalogError::TopicExists { name: name() }.into(),
             CatalogError::TopicRestoring { name: name() }.into(),
+            CatalogError::TopicReplacing { name: name() }.into(),
+            CatalogError::TopicBusy { name: name() }.into(),
+            CatalogError::TopicPaused { name: name() }.into(),
             CatalogError::BadRestore { reason: name() }.into(),
             CatalogError::TopicHasHole { name: name(), partition: 2 }.into(),
             CatalogError::BadPartitions { requested: 1, min: 2, max: 3 }.into(),

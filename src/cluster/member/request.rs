@@ -78,7 +78,10 @@ impl Request {
                 TRANSACTIONS_PROTOCOL
             }
             Request::Transaction { .. } => TRANSACTIONS_PROTOCOL,
-            Request::Restore(_) => protocol_of(StoredFeature::STAGED_LOGS.since),
+            Request::Restore(RestoreStep::Cancel(_)) => {
+                protocol_of(StoredFeature::REPLACEMENTS.since)
+            }
+            Request::Restore(step) => protocol_of(step.feature().since),
             Request::Append { log, append }
                 if log.0.is_default()
                     && append.producer.is_none_or(|(claim, _)| Producer { claim }.is_key()) =>
@@ -166,6 +169,12 @@ impl Request {
         if let Some(request) = message.publish_restore {
             return Some(Request::Restore(RestoreStep::Publish(request.parse().ok()?)));
         }
+        if let Some(request) = message.replace_topics {
+            return Some(Request::Restore(RestoreStep::Swap(request.parse().ok()?)));
+        }
+        if let Some(request) = message.cancel_restore {
+            return Some(Request::Restore(RestoreStep::Cancel(request.parse().ok()?)));
+        }
         if let Some(change) = message.topic {
             return to_topic(&change).map(Request::Topic);
         }
@@ -196,6 +205,12 @@ fn from_restore(step: &RestoreStep) -> peers::Proposal {
                 Some(v1::RestoreChunk::of(name, *id, chunk.head(), chunk.frames().to_vec()));
         }
         RestoreStep::Publish(logs) => message.publish_restore = Some(v1::RestoreRequest::of(logs)),
+        RestoreStep::Swap(swap) => {
+            message.replace_topics = Some(v1::ReplaceTopicsRequest::of(swap))
+        }
+        RestoreStep::Cancel(topics) => {
+            message.cancel_restore = Some(v1::CancelRestoreRequest::of(topics));
+        }
     }
     message
 }
@@ -248,6 +263,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::Forget(_)
         | Change::Stage(_)
         | Change::Publish(_)
+        | Change::Replace { .. }
         | Change::SetGroup(..)
         | Change::UpdateGroup(..)
         | Change::All(_)

@@ -25,6 +25,7 @@ use super::config::NodeLimits;
 use super::decider::Decider;
 use super::disk::{Claimant, Disk, Reservation};
 use super::outcome::Outcome;
+use super::pauses::Pauses;
 use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
 use crate::log::copies::restore::RestoreStep;
@@ -68,6 +69,7 @@ pub(crate) struct Sequencer {
     waiting: mpsc::UnboundedSender<Proposal>,
     pending_bytes: Arc<AtomicU64>,
     is_busy: Arc<AtomicBool>,
+    pub(crate) pauses: Arc<Pauses>,
     waits: Arc<Waits>,
 }
 
@@ -103,8 +105,10 @@ impl Sequencer {
         let (waiting, proposals) = mpsc::unbounded_channel();
         let rounds = Rounds::new(consensus.clone(), limits, max_record_bytes);
         let is_busy = Arc::clone(&rounds.is_busy);
+        let pauses = Arc::clone(&rounds.pauses);
         consensus.spawn(rounds.run(proposals, Arc::clone(&disk)));
-        Sequencer { disk, waiting, pending_bytes: Arc::default(), is_busy, waits: Arc::default() }
+        let pending_bytes = Arc::default();
+        Sequencer { disk, waiting, pending_bytes, is_busy, pauses, waits: Arc::default() }
     }
 
     /// Counts each request among these waits until it has its outcome.
@@ -182,12 +186,11 @@ impl Sequencer {
                 let note_bytes: usize = notes.map(String::len).sum();
                 note_bytes as u64 + BARE_CURSOR_BYTES * updates.len() as u64
             }
-            // A topic may have thousands of logs, so it gets a round of its own.
-            Request::Topic(_)
-            | Request::Restore(RestoreStep::Begin(_) | RestoreStep::Publish(_)) => SHARED_BYTES,
             Request::Restore(RestoreStep::Append(.., chunk)) => {
                 FRAME_BYTES + chunk.frames().len() as u64
             }
+            // A topic may have thousands of logs, so it gets a round of its own.
+            Request::Topic(_) | Request::Restore(_) => SHARED_BYTES,
             Request::Change(Change::Group(_, GroupChange::Reset { offsets, .. })) => {
                 BARE_CURSOR_BYTES * offsets.len() as u64
             }
@@ -211,7 +214,7 @@ impl Sequencer {
         let needs_space = match request {
             Request::Append { .. } | Request::Change(Change::Create { .. }) => true,
             Request::Topic(change) => change.n_partitions().is_some(),
-            Request::Restore(step) => !matches!(step, RestoreStep::Publish(_)),
+            Request::Restore(step) => step.needs_space(),
             _ => false,
         };
         if needs_space && let Some(rejection) = self.disk.rejection_as_leader() {
@@ -241,6 +244,7 @@ struct Rounds {
     in_flight: FuturesUnordered<BoxFuture<'static, Option<u64>>>,
     /// See [`Sequencer::is_busy`].
     is_busy: Arc<AtomicBool>,
+    pauses: Arc<Pauses>,
 }
 
 impl Rounds {
@@ -255,6 +259,7 @@ impl Rounds {
             gathered_bytes: 0,
             progress: Instant::now(),
             in_flight: FuturesUnordered::new(),
+            pauses: Arc::default(),
             is_busy: Arc::default(),
         }
     }
@@ -372,8 +377,13 @@ impl Rounds {
             decider.limit_memory();
         }
         let mut outcomes = Vec::with_capacity(proposals.len());
-        for proposal in &proposals {
-            outcomes.push(decider.decide(&proposal.request).await);
+        for Proposal { request, .. } in &proposals {
+            let outcome = match self.pauses.rejection(request) {
+                Some(rejection) => rejection,
+                None => decider.decide(request).await,
+            };
+            self.pauses.update(request, &outcome);
+            outcomes.push(outcome);
         }
         let stored_bytes = decider.compressed_batch_bytes();
         let mut round = Bytes::from(decider.finish_round());
@@ -440,6 +450,7 @@ mod tests {
             waiting,
             pending_bytes: Arc::default(),
             is_busy: Arc::default(),
+            pauses: Arc::default(),
             waits: Arc::clone(&waits),
         };
         let append = Append::new(Records::Separate(Batch::of(NewRecord::new("paid"))), None);
@@ -482,6 +493,7 @@ mod tests {
         let running = tokio::spawn(rounds.run(proposals, Arc::default()));
         let sequencer = Sequencer {
             waits: Arc::default(),
+            pauses: Arc::default(),
             disk: Arc::default(),
             waiting,
             pending_bytes: Arc::default(),

@@ -10,6 +10,7 @@ use super::definition::{Definition, DefinitionChange};
 use super::entry::LogEntry;
 use super::members::GENERATION_FLOOR;
 use super::settings::{LogSettings, SettingsChange};
+use super::successor::Successor;
 use super::transaction::{TransactionChange, TransactionState};
 use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
 use crate::log::single::transactions::NumberEdit;
@@ -42,6 +43,12 @@ pub(crate) enum Change {
     Stage(Box<LogEntry>),
     /// Publishes all staged logs of some topics, with the cursors of these entries.
     Publish(Vec<LogEntry>),
+    /// Publishes all staged logs of some topics in place of their `live` logs, unless those have changed. The caller
+    /// has to compare the ends of the logs, and keep appends out meanwhile.
+    Replace {
+        successors: Vec<Successor>,
+        live: Vec<LogEntry>,
+    },
     /// Drops the mark of a deleted log whose directory is gone.
     Forget(LogId),
     /// Sets cursors atomically: all or none.
@@ -125,6 +132,10 @@ pub(crate) enum Edit {
     Stage(Box<LogEntry>),
     /// Replaces a staged log by this published one.
     Publish(Box<LogEntry>),
+    /// Like `Delete`, for a staged log beside a live topic. Only the id tells it from the live log of its name.
+    Unstage(LogName, LogId),
+    /// Deletes all live logs of some topics, and replaces their staged logs by these published ones.
+    Replace(Vec<LogEntry>),
     /// Drops the mark of a deleted log.
     Forget(LogId),
     SetCursor(LogName, Cursor),
@@ -157,6 +168,8 @@ impl Edit {
             | Edit::Forget(_)
             | Edit::Stage(_)
             | Edit::Publish(_)
+            | Edit::Unstage(..)
+            | Edit::Replace(_)
             | Edit::SetGroup(..)
             | Edit::SetTransaction(..)
             | Edit::MarkCompressedBatches
@@ -213,6 +226,7 @@ impl Change {
             Change::Forget(_)
             | Change::Stage(_)
             | Change::Publish(_)
+            | Change::Replace { .. }
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
             | Change::MarkCompressedBatches

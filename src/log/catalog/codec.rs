@@ -41,6 +41,12 @@ const DELETED_FIELD: u8 = 16;
 /// The field with the number of the run that has staged a log.
 const RUN_FIELD: u8 = 17;
 
+/// The field that says whether a staged log is to replace a live topic.
+const REPLACEMENT_FIELD: u8 = 18;
+
+/// The field after the staged logs that says whether any has ever been a replacement.
+const HAD_REPLACEMENTS_FIELD: u8 = 4;
+
 /// The field with the state of the server's bucket.
 const BUCKET_FIELD: u8 = 9;
 
@@ -125,6 +131,7 @@ pub(super) fn write_staged(message: &mut MessageWriter, field: u8, catalog: &Cat
             for log in catalog.staged_logs() {
                 message.message(3, |message| write_log(message, log));
             }
+            message.number(HAD_REPLACEMENTS_FIELD, catalog.had_replacements.into());
         });
     }
 }
@@ -135,14 +142,19 @@ pub(super) fn read_staged(
     field: u8,
     mut catalog: Catalog,
 ) -> Result<Catalog, DecodeError> {
-    let Some(logs) = message.message(field, read_logs)? else { return Ok(catalog) };
+    let staged = message.message(field, |message| {
+        Ok((read_logs(message)?, message.flag(HAD_REPLACEMENTS_FIELD)?))
+    })?;
+    let Some((logs, had_replacements)) = staged else { return Ok(catalog) };
     let deleted = BTreeSet::from_iter(catalog.deleted());
     let is_valid = logs.is_sorted_by(|one, next| one.name < next.name)
-        && logs.iter().all(|log| catalog.get(&log.name).is_err() && !deleted.contains(&log.id));
+        && logs.iter().all(|log| catalog.is_free_to_stage(log) && !deleted.contains(&log.id))
+        && logs.iter().all(|log| had_replacements || !log.is_replacement);
     if !is_valid {
         return Err(MALFORMED);
     }
     catalog.had_staged_logs = true;
+    catalog.had_replacements = had_replacements;
     logs.into_iter().for_each(|log| catalog.put_staged(log));
     Some(catalog).filter(has_distinct_ids).ok_or(MALFORMED)
 }
@@ -238,6 +250,14 @@ pub(in crate::log) fn write_log(message: &mut MessageWriter, log: &LogEntry) {
     }
     message.number(DELETED_FIELD, log.deleted_to.0);
     message.number(RUN_FIELD, log.restore_run);
+    message.number(REPLACEMENT_FIELD, log.is_replacement.into());
+}
+
+/// The reverse of [`read_logs`].
+pub(in crate::log) fn write_entries(message: &mut MessageWriter, logs: &[LogEntry]) {
+    for log in logs {
+        message.message(3, |message| write_log(message, log));
+    }
 }
 
 pub(in crate::log) fn write_definition(message: &mut MessageWriter, definition: &Definition) {
@@ -327,7 +347,9 @@ pub(super) fn has_distinct_ids(catalog: &Catalog) -> bool {
     catalog.stored_logs().map(|log| log.id).chain(catalog.deleted()).all(|id| seen.insert(id))
 }
 
-pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>, DecodeError> {
+pub(in crate::log) fn read_logs(
+    message: &mut MessageReader<'_>,
+) -> Result<Vec<LogEntry>, DecodeError> {
     repeated(message, 3, read_log)
 }
 
@@ -349,6 +371,7 @@ pub(in crate::log) fn read_log(message: &mut MessageReader<'_>) -> Result<LogEnt
     log.eviction = eviction.unwrap_or_default();
     log.deleted_to = Offset(message.number(DELETED_FIELD)?);
     log.restore_run = message.number(RUN_FIELD)?;
+    log.is_replacement = message.flag(REPLACEMENT_FIELD)?;
     is_valid.then_some(log).ok_or(MALFORMED)
 }
 

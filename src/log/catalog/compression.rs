@@ -114,8 +114,7 @@ impl Catalog {
 
     fn do_producers_compress(&self, log: &LogEntry) -> bool {
         let is_first = log.name.topic() == log.name.as_str();
-        let first =
-            if is_first { Some(log) } else { self.find_stored(&log.name.topic_name(), None).ok() };
+        let first = if is_first { Some(log) } else { self.first_partition_of(log) };
         first.is_some_and(|first| {
             first.definition.producer_codec.is_some() && first.compression().follows_producers
         })

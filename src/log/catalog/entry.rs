@@ -30,6 +30,8 @@ pub struct LogEntry {
     pub(crate) deleted_to: Offset,
     /// In a staged log: a random number of the run that has staged it, or 0.
     pub(crate) restore_run: u64,
+    /// In a staged log: whether it is to replace a live topic, whose names it may share.
+    pub(crate) is_replacement: bool,
     cursors: RedBlackTreeMapSync<Box<str>, Cursor>,
     /// The offsets and names of the holding cursors.
     holds: RedBlackTreeSetSync<(Offset, String)>,
@@ -52,6 +54,7 @@ impl LogEntry {
         log.numbers = self.numbers.clone();
         log.deleted_to = self.deleted_to;
         log.restore_run = self.restore_run;
+        log.is_replacement = self.is_replacement;
         cursors.into_iter().for_each(|cursor| log.put_cursor(cursor));
         log
     }

@@ -14,6 +14,7 @@
 //! - `checkpoint`, `cached`: the file in which a cluster node keeps it, and how readers avoid parsing that again
 //! - `baseline`, `waiting`: the records that count less towards a size limit, or nothing yet
 //! - `hold`: how far a holding cursor keeps records
+//! - `successor`: a log that replaces a live one, and the cursors that it gets
 //! - `rollback`: what the previous release can't read
 //!
 //! Invariants
@@ -43,6 +44,7 @@ mod rollback;
 mod settings;
 mod state;
 mod status;
+mod successor;
 pub(in crate::log) mod tail;
 mod topic;
 mod topic_summary;
@@ -75,6 +77,7 @@ pub use state::Catalog;
 pub(crate) use state::DEFAULT_MAX_LOGS;
 pub(crate) use status::SizeLimitStatus;
 pub use status::{CursorStatus, LogSummary};
+pub(crate) use successor::Successor;
 pub(crate) use topic::{MAX_PARTITIONS, TopicAction, TopicChange, count_partitions, describe_hole};
 #[cfg(feature = "directory")]
 pub use topic_summary::TopicSummary;

@@ -98,6 +98,11 @@ impl StoredFeature {
         is_used: |catalog| catalog.had_staged_logs,
         obstacle: "`topics restore` has been used",
     };
+    pub(crate) const REPLACEMENTS: StoredFeature = StoredFeature {
+        since: Release::V0_1_7,
+        is_used: |catalog| catalog.had_replacements,
+        obstacle: "`topics restore --replace` has been used",
+    };
 
     const ALL: &[StoredFeature] = &[
         StoredFeature::EXACT_LOG_START,
@@ -108,6 +113,7 @@ impl StoredFeature {
         StoredFeature::COUNTS,
         StoredFeature::CONSUMER_PROTOCOL,
         StoredFeature::STAGED_LOGS,
+        StoredFeature::REPLACEMENTS,
     ];
 }
 

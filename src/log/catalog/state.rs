@@ -5,6 +5,7 @@
 mod bucket;
 mod groups;
 mod marks;
+mod replacement;
 mod rules;
 mod staging;
 mod transaction_rules;
@@ -65,6 +66,8 @@ pub struct Catalog {
     pub(crate) baselines: Option<Baselines>,
     /// Whether any log has ever been staged. A WAL may still have it after it is gone from here.
     pub(crate) had_staged_logs: bool,
+    /// The same for logs that were staged to replace a live topic.
+    pub(crate) had_replacements: bool,
     /// The logs of the topics that are being restored; see `staging`.
     staged: RedBlackTreeMapSync<LogName, LogEntry>,
     /// With the default log.
@@ -105,6 +108,7 @@ impl Catalog {
             has_small_batches: false,
             baselines: None,
             had_staged_logs: false,
+            had_replacements: false,
             staged: RedBlackTreeMapSync::new_sync(),
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
@@ -257,8 +261,12 @@ impl Catalog {
         }
     }
 
+    /// Removes a live or a staged log. The two may have the same name.
+    pub(in crate::log) fn remove_stored(&mut self, name: &LogName, id: LogId) {
+        if self.is_staged(name, id) { self.unstage(name) } else { self.remove_log(name) }
+    }
+
     pub(in crate::log) fn remove_log(&mut self, name: &LogName) {
-        self.unstage(name);
         self.unlist_log(name);
         self.leave_transactions(name);
     }
@@ -321,8 +329,15 @@ impl Catalog {
             Edit::Define(log, definition) => self.put_definition(&log, definition),
             Edit::Delete(log) => {
                 let Ok(id) = self.find_stored(&log, None).map(|log| log.id) else { return };
-                self.remove_log(&log);
+                self.remove_stored(&log, id);
                 self.mark_deleted(id);
+            }
+            Edit::Unstage(log, id) => {
+                self.unstage(&log);
+                self.mark_deleted(id);
+            }
+            Edit::Replace(logs) => {
+                self.put_successors(logs).into_iter().for_each(|id| self.mark_deleted(id));
             }
             Edit::Stage(log) => self.put_staged(*log),
             Edit::Publish(log) => {

@@ -100,7 +100,7 @@ impl LogSummary {
     /// A staged log in a list of topics. It has no offsets yet, but takes space.
     pub(crate) fn into_staged(self) -> LogSummary {
         let problem =
-            "it is hidden until `topics restore` has finished; `topics delete` cancels that";
+            "it is hidden until `topics restore` has finished; its flag --cancel ends that";
         LogSummary {
             size_bytes: self.size_bytes,
             n_segments: 0,

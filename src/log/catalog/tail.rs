@@ -28,6 +28,10 @@ const PUBLISH_FIELD: u8 = 18;
 const PLAIN_BATCHES_FIELD: u8 = 19;
 const SMALL_BATCHES_FIELD: u8 = 20;
 
+/// The fields of the edits that `topics restore --replace` makes.
+const UNSTAGE_FIELD: u8 = 21;
+const REPLACE_FIELD: u8 = 22;
+
 const CONTRADICTION: DecodeError = DecodeError::Damage("its items contradict each other");
 
 /// The content of the catalog's file.
@@ -72,6 +76,11 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
             message.message(11, |message| codec::write_settings(message, settings));
         }
         Edit::Delete(_) => message.number(12, 1),
+        Edit::Unstage(name, id) => message.message(UNSTAGE_FIELD, |message| {
+            message.fixed_64(1, id.0);
+            message.bytes(2, name.as_str().as_bytes());
+        }),
+        Edit::Replace(logs) => message.message(REPLACE_FIELD, |it| codec::write_entries(it, logs)),
         Edit::Forget(id) => message.message(13, |message| message.fixed_64(1, id.0)),
         Edit::Define(_, definition) => {
             message.message(14, |message| codec::write_definition(message, definition));
@@ -101,6 +110,9 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
     let log = message.bytes(2)?.map(text).transpose()?;
     let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
+    if let Some(edit) = read_replacement_edit(message)? {
+        return if log.is_none() { Ok(edit) } else { Err(MALFORMED) };
+    }
     if let Some(baselines) = message.message(BASELINES_FIELD, Baselines::read)? {
         return if log.is_none() { Ok(Edit::SetBaselines(baselines)) } else { Err(MALFORMED) };
     }
@@ -153,6 +165,17 @@ fn read_log_edit(
         (Some(log), None, None, false, None, Some(definition)) => Edit::Define(log, definition),
         _ => return Err(MALFORMED),
     }))
+}
+
+fn read_replacement_edit(message: &mut MessageReader<'_>) -> Result<Option<Edit>, DecodeError> {
+    let unstaged = message.message(UNSTAGE_FIELD, |message| {
+        let id = LogId(message.fixed_64(1)?);
+        Ok(Edit::Unstage(codec::read_name(message)?, id))
+    })?;
+    if unstaged.is_some() {
+        return Ok(unstaged);
+    }
+    Ok(message.message(REPLACE_FIELD, codec::read_logs)?.map(Edit::Replace))
 }
 
 fn read_bucket_edit(
@@ -215,8 +238,12 @@ pub(in crate::log) fn replay(bytes: &[u8]) -> Result<Replayed, DecodeError> {
 fn put_checked(catalog: &mut Catalog, edit: Edit) -> Result<(), DecodeError> {
     let is_possible = match &edit {
         Edit::Create(log, ..) => catalog.find_stored(log, None).is_err(),
-        Edit::Stage(log) => catalog.find_stored(&log.name, None).is_err(),
-        Edit::Publish(log) => catalog.find_staged(&log.name, log.id).is_ok(),
+        Edit::Stage(log) => catalog.is_free_to_stage(log),
+        Edit::Publish(log) => {
+            catalog.is_staged(&log.name, log.id) && catalog.get(&log.name).is_err()
+        }
+        Edit::Unstage(name, id) => catalog.is_staged(name, *id),
+        Edit::Replace(logs) => logs.iter().all(|log| catalog.is_staged(&log.name, log.id)),
         Edit::Delete(log) => catalog.find_stored(log, None).is_ok(),
         _ => edit.existing_log().is_none_or(|log| catalog.get(log).is_ok()),
     };

@@ -14,8 +14,7 @@ impl Catalog {
         let has_codec = |log: &LogEntry| log.definition.codec().is_some();
         PackLayout {
             has_counts: self.baselines.is_some() || self.had_staged_logs || self.has_plain_batches,
-            has_large_blocks: has_codec(log)
-                || self.find_stored(&log.name.topic_name(), None).is_ok_and(has_codec),
+            has_large_blocks: has_codec(log) || self.first_partition_of(log).is_some_and(has_codec),
         }
     }
 }

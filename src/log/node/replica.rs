@@ -80,7 +80,7 @@ pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};
 use crate::locks::{Mutex, MutexGuard};
 pub(crate) use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName, Recovery};
-use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
+use crate::log::catalog::{Catalog, LogEntry, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::handles::open_logs::OpenLogs;
 use crate::log::handles::producers::ProducerBudget;
@@ -191,6 +191,12 @@ impl Replica {
         Arc::clone(state.catalog_before_round.as_ref().unwrap_or(&state.catalog))
     }
 
+    /// The log's entry in the newest catalog. A staged log may share its name with a live one, so this goes by the id.
+    fn entry(&self, log: &AppliedLog) -> LogEntry {
+        self.state().catalog.find_stored(&log.name, Some(log.id)).cloned().unwrap_or_default()
+    }
+
+    /// The settings of the live log of this name.
     pub(crate) fn settings(&self, name: &LogName) -> LogSettings {
         self.state().catalog.find_stored(name, None).map(|log| log.settings).unwrap_or_default()
     }

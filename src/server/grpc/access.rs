@@ -10,7 +10,7 @@ use crate::security::AccessError;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 56] = [
+pub(super) const METHODS: [(&str, Access); 58] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -47,6 +47,8 @@ pub(super) const METHODS: [(&str, Access); 56] = [
     ("/log.v1.Logs/AppendToRestore", Access::PerLog),
     ("/log.v1.Logs/PublishRestore", Access::PerLog),
     ("/log.v1.Logs/CheckRestore", Access::PerLog),
+    ("/log.v1.Logs/ReplaceTopics", Access::PerLog),
+    ("/log.v1.Logs/CancelRestore", Access::PerLog),
     ("/log.v1.Logs/ListGroups", Access::PerLog),
     ("/log.v1.Logs/GetGroup", Access::PerLog),
     ("/log.v1.Logs/ResetGroup", Access::PerLog),

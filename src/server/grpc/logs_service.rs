@@ -272,6 +272,20 @@ impl extended::logs_server::Logs for LogService {
         restore::publish(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
+    async fn replace_topics(
+        &self,
+        request: Request<extended::ReplaceTopicsRequest>,
+    ) -> Responded<extended::RestoreResponse> {
+        restore::replace(self.set()?, &self.admission, request).await.map(Response::new)
+    }
+
+    async fn cancel_restore(
+        &self,
+        request: Request<extended::CancelRestoreRequest>,
+    ) -> Responded<extended::RestoreResponse> {
+        restore::cancel(self.set()?, &self.admission, request).await.map(Response::new)
+    }
+
     async fn check_restore(
         &self,
         request: Request<extended::RestoreRequest>,

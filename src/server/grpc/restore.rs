@@ -5,7 +5,7 @@ use tonic::{Request, Status};
 use super::status::status;
 use super::{access, target};
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
-use crate::log::{Cursor, LogError};
+use crate::log::{CatalogError, Cursor, LogEntry, LogError};
 use crate::server::admission::{Action, Admission, Caller};
 use crate::service::Logs;
 use crate::service::audit::Event;
@@ -58,6 +58,38 @@ pub(super) async fn publish(
     Ok(v1::RestoreResponse {})
 }
 
+pub(super) async fn replace(
+    set: &Logs,
+    admission: &Admission,
+    request: Request<v1::ReplaceTopicsRequest>,
+) -> Result<v1::RestoreResponse, Status> {
+    let caller = target::caller(&request);
+    let mut swap = request.get_ref().parse().map_err(malformed)?;
+    swap.live.iter().try_for_each(|log| require(admission, &caller, log.entry.name.as_str()))?;
+    swap.successors.iter_mut().try_for_each(|log| permit(admission, &caller, &mut log.entry))?;
+    let event = Event::topics_replaced(&topic_names(&swap.restored()));
+    let replaced = set.backend.restore(RestoreStep::Swap(swap));
+    target::actor(&request).record(event, replaced).await.map_err(|error| status(&error))?;
+    Ok(v1::RestoreResponse {})
+}
+
+pub(super) async fn cancel(
+    set: &Logs,
+    admission: &Admission,
+    request: Request<v1::CancelRestoreRequest>,
+) -> Result<v1::RestoreResponse, Status> {
+    let caller = target::caller(&request);
+    let topics = request.get_ref().parse().map_err(malformed)?;
+    let names = Vec::from_iter(topics.iter().map(|(topic, _)| topic.as_str()));
+    for name in &names {
+        target::named(admission, &caller, (name, ""), Action::Admin)?;
+    }
+    let event = Event::restore_cancelled(&names.join(","));
+    let cancelled = set.backend.restore(RestoreStep::Cancel(topics));
+    target::actor(&request).record(event, cancelled).await.map_err(|error| status(&error))?;
+    Ok(v1::RestoreResponse {})
+}
+
 fn require(admission: &Admission, caller: &Caller, log: &str) -> Result<(), Status> {
     target::named(admission, caller, (log, ""), Action::Admin)?;
     target::named(admission, caller, (log, ""), Action::Produce).map(drop)
@@ -69,20 +101,27 @@ fn permitted_logs(
     request: &Request<v1::RestoreRequest>,
 ) -> Result<Vec<RestoredLog>, Status> {
     let caller = target::caller(request);
-    let mut logs =
-        request.get_ref().parse().map_err(|error| status(&LogError::from(error).into()))?;
-    for RestoredLog { entry, .. } in &mut logs {
-        require(admission, &caller, entry.name.as_str())?;
-        for cursor in entry.cursors().filter(|cursor| cursor.is_group) {
-            caller.require_group(&cursor.name).map_err(|refusal| access::status(&refusal))?;
-        }
-        // As in SetCursors, a group doesn't start from a cursor of somebody who may not use that group.
-        *entry = entry.with_cursors(entry.cursors().map(|cursor| Cursor {
-            is_foreign: cursor.is_foreign || !caller.may_see_group(&cursor.name),
-            ..cursor.clone()
-        }));
-    }
+    let mut logs = request.get_ref().parse().map_err(malformed)?;
+    logs.iter_mut().try_for_each(|log| permit(admission, &caller, &mut log.entry))?;
     Ok(logs)
+}
+
+/// Fails unless the caller may restore this log and its groups' offsets.
+fn permit(admission: &Admission, caller: &Caller, entry: &mut LogEntry) -> Result<(), Status> {
+    require(admission, caller, entry.name.as_str())?;
+    for cursor in entry.cursors().filter(|cursor| cursor.is_group) {
+        caller.require_group(&cursor.name).map_err(|refusal| access::status(&refusal))?;
+    }
+    // As in SetCursors, a group doesn't start from a cursor of somebody who may not use that group.
+    *entry = entry.with_cursors(entry.cursors().map(|cursor| Cursor {
+        is_foreign: cursor.is_foreign || !caller.may_see_group(&cursor.name),
+        ..cursor.clone()
+    }));
+    Ok(())
+}
+
+fn malformed(error: CatalogError) -> Status {
+    status(&LogError::from(error).into())
 }
 
 fn topic_names(logs: &[RestoredLog]) -> String {

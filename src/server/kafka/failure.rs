@@ -53,7 +53,10 @@ fn code_of(error: &ServiceError) -> ErrorCode {
             }
             CatalogError::TooManyLogs { .. }
             | CatalogError::TooManyPartitions { .. }
+            | CatalogError::TopicReplacing { .. }
             | CatalogError::Full { .. } => code::POLICY_VIOLATION,
+            // This failure is transient, so the connection ends before a later batch can overtake the rejected one.
+            CatalogError::TopicPaused { .. } => code::NOT_LEADER_OR_FOLLOWER,
             CatalogError::Transaction(error) => code_of_rule(error),
             _ => code::KAFKA_STORAGE_ERROR,
         },

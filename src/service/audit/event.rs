@@ -91,6 +91,14 @@ impl Event {
         Event::of_topic("restored topics were published", topics)
     }
 
+    pub(crate) fn topics_replaced(topics: &str) -> Event {
+        Event::of_topic("topics were replaced from a backup", topics)
+    }
+
+    pub(crate) fn restore_cancelled(topics: &str) -> Event {
+        Event::of_topic("a restore of topics was cancelled", topics)
+    }
+
     pub(crate) fn log_deleted(log: &LogName) -> Event {
         Event::of_log("a log was deleted", log)
     }

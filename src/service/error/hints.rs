@@ -104,9 +104,11 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
             "list the groups: one exists while it has members or offsets"
         }
         CatalogError::NoSuchOffset { .. } => "describe the group to see its offsets",
-        CatalogError::TopicRestoring { .. } => {
-            "wait for `proglog topics restore`; if it was interrupted, repeat it, or cancel it by deleting the topic"
+        CatalogError::TopicRestoring { .. } | CatalogError::TopicReplacing { .. } => {
+            "wait for `proglog topics restore`; if it was interrupted, repeat it, or run it with --cancel"
         }
+        CatalogError::TopicBusy { .. } => "stop the topic's producers, and repeat the restore",
+        CatalogError::TopicPaused { .. } => "retry shortly",
         CatalogError::BadRestore { .. } => "begin the restore again",
         CatalogError::BeyondRetention { .. } => {
             "raise the limit with --retain-age or --retain-bytes, which take `unlimited`, or add --accept-loss to \

@@ -6,9 +6,7 @@ use std::time::Duration;
 use super::backend::LogTable;
 use super::service::Logs;
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
-use crate::log::{
-    Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings, StoredFeature,
-};
+use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings};
 use crate::service::{Retention, ServiceError};
 use crate::text::time::{display_time, exact_duration, now_us};
 use crate::text::words::{binary_bytes, exact_bytes};
@@ -23,7 +21,7 @@ impl Logs {
         accepts_loss: bool,
     ) -> Result<v1::CheckRestoreResponse, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
-        if !self.backend.may_store(StoredFeature::STAGED_LOGS) {
+        if !self.backend.may_store(RestoredLog::feature(&logs)) {
             return Err(LogError::UpgradeNeeded.into());
         }
         let limits = self.backend.limits();
@@ -43,7 +41,7 @@ impl Logs {
             if !accepts_loss {
                 logs.iter().try_for_each(|log| check_retention(log, retention))?;
             }
-            let published = existing.iter().filter(|log| !catalog.is_restoring(&log.name));
+            let published = existing.iter().filter(|log| !catalog.is_staged(&log.name, log.id));
             let mut topics = Vec::from_iter(published.map(|log| log.name.topic().to_owned()));
             topics.dedup();
             Ok(v1::CheckRestoreResponse {

@@ -147,6 +147,8 @@ impl LocalCopy for LocalLog {
         if let Some(rejection) = &self.storage.disk.borrow().rejection {
             return Err(rejection.clone());
         }
+        // The storage thread checks this, too. But a Kafka connection has to know before it submits its next batch.
+        self.slot.gate.check(&self.slot.name)?;
         let (ticket, pending) =
             self.storage.budget.admit(append.size, self.slot.meter.start()).await?;
         self.storage.pool.push(&self.slot, Job { append, ticket })?;

@@ -256,7 +256,7 @@ fn encode_restores(encoder: &mut DescriptorEncoder<'_>, restores: &[(String, u64
     let labels: Vec<Labels<'_>> = labels.collect();
     let series = labels.iter().zip(restores.iter().map(|(_, n_bytes)| *n_bytes));
     let help = "The size of a topic that is hidden until `topics restore` has finished. If that command no longer \
-        runs, repeat it, or free the space with `topics delete`";
+        runs, repeat it, or free the space with its flag `--cancel`";
     family(encoder, ("proglog_unfinished_restore_bytes", help), series, MetricType::Gauge)
 }
 

@@ -351,11 +351,7 @@ fn a_source_that_has_lost_its_logs_fails_and_changes_nothing() {
         source.append("@default", 1..2);
         source.assert_rejected("", 5, "no log or record in common");
         source.assert_rejected(" --log orders", 5, "no log or record in common");
-        source.assert_rejected(
-            " --prune --accept-loss",
-            5,
-            "proglog -d copy logs delete orders --yes",
-        );
+        source.assert_rejected(" --prune --accept-loss", 5, "keep copy and name a new directory");
         source.in_copy("logs delete orders --yes");
         source.back_up(" --prune").success();
     });

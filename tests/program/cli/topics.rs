@@ -135,9 +135,7 @@ fn settings_and_backups_cover_all_partitions_unless_one_is_named() {
         }
         assert_eq!(place.run_bare("--dir all read --topic t").success(), "a\nb\nc\nd\ne\n");
         run("topics delete t --yes").success();
-        assert_fails(run("backup all"), 5, "`proglog -d all topics delete t --yes`");
-        place.run_bare("--dir all logs delete t --yes").success();
-        assert_fails(run("backup all"), 5, "`proglog -d all topics delete t --yes`");
+        assert_fails(run("backup all"), 5, "`proglog topics restore t --from all --replace ");
     });
 }
 

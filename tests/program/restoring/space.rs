@@ -139,8 +139,8 @@ fn the_status_shows_an_abandoned_restore_until_it_is_dropped() {
     scene.run("topics list").success();
     for words in ["info", "cluster status"] {
         let status = scene.run(words).success();
-        assert!(status.contains("`proglog topics delete t --yes --server "), "{status}");
+        assert!(status.contains("`proglog topics restore --cancel t --server "), "{status}");
     }
-    scene.run("topics delete t --yes").success();
-    assert!(!scene.run("info").success().contains("topics delete"));
+    scene.run("topics restore --cancel t").success();
+    assert!(!scene.run("info").success().contains("--cancel"));
 }

@@ -112,7 +112,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 56] = [
+const METHODS: [(&str, Permission); 58] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -148,6 +148,8 @@ const METHODS: [(&str, Permission); 56] = [
     ("/log.v1.Logs/BeginRestore", Permission::Authenticated),
     ("/log.v1.Logs/PublishRestore", Permission::Authenticated),
     ("/log.v1.Logs/CheckRestore", Permission::Authenticated),
+    ("/log.v1.Logs/ReplaceTopics", Permission::Authenticated),
+    ("/log.v1.Logs/CancelRestore", Permission::Authenticated),
     // The message names no cursor, and so no log; tests/program/cli has those that do.
     ("/log.v1.Logs/SetCursors", Permission::Authenticated),
     ("/log.v1.Logs/ListGroups", Permission::Authenticated),

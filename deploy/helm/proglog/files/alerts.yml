@@ -102,7 +102,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The restore of topic {{ $labels.topic }} has stopped, and takes disk space on {{ $labels.instance }}"
-          description: "Repeat `proglog topics restore`, or drop the hidden topic with `proglog topics delete`."
+          description: "Repeat `proglog topics restore`, or drop the unfinished copy with its flag `--cancel`."
       - alert: ProglogTransactionOpenLong
         expr: proglog_oldest_transaction_age_seconds > 15 * 60
         labels: {severity: warning}

@@ -1,5 +1,6 @@
 //! Tells of the records that a restore brings back although the source of the backup had removed them.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 
@@ -12,7 +13,7 @@ use crate::cli::target::Target;
 use crate::log::copies::backup::source_starts::SourceStart;
 use crate::log::{CatalogReader, LogEntry, LogName, LogSettings, Offset};
 use crate::text::time::now_us;
-use crate::text::words::{counted, named, offset_range};
+use crate::text::words::{counted, named, named_up_to, offset_range};
 
 /// The restored offsets of one log that lie below the start of its source.
 pub(crate) struct Removed {
@@ -21,6 +22,8 @@ pub(crate) struct Removed {
     may_revive_keys: bool,
     /// The first of these offsets that the limits of the restored log don't remove again.
     kept_from: Offset,
+    /// The groups whose offsets lie behind these records.
+    groups_beyond: Vec<String>,
 }
 
 impl Removed {
@@ -38,6 +41,7 @@ impl Removed {
             offsets,
             may_revive_keys,
             kept_from,
+            groups_beyond: Vec::new(),
         })
     }
 
@@ -50,7 +54,8 @@ impl Removed {
     ) -> Removed {
         // The restore itself reports a log that can't be read.
         let retained = dir.first_retained(stored, limits, now_us()).unwrap_or_default();
-        Removed { kept_from: retained.clamp(self.offsets.start, self.offsets.end), ..self }
+        let kept_from = retained.clamp(self.offsets.start, self.offsets.end);
+        Removed { kept_from, groups_beyond: groups_from(stored, self.offsets.end), ..self }
     }
 
     /// The offsets that come back to stay.
@@ -102,5 +107,23 @@ pub(crate) fn check(removed: &[Removed], accepts_loss: bool) -> Result<(), Failu
             first.log
         );
     }
+    warn_of_jumps(staying.iter().flat_map(|it| it.groups_beyond.iter().cloned()));
     Ok(())
+}
+
+/// The groups whose offset in a log is `offset` or more.
+pub(super) fn groups_from(log: &LogEntry, offset: Offset) -> Vec<String> {
+    let beyond = log.cursors().filter(|cursor| cursor.is_group && cursor.offset >= offset);
+    beyond.map(|cursor| cursor.name.clone()).collect()
+}
+
+/// Names groups whose offsets the backup has copied after the restored records were removed.
+pub(super) fn warn_of_jumps(groups: impl Iterator<Item = String>) {
+    let groups = Vec::from_iter(BTreeSet::from_iter(groups));
+    if let Some(groups) = named_up_to("group", &groups, usize::MAX) {
+        tracing::warn!(
+            "{groups}: the backup's offsets are from after the removal, so they may have jumped over the records that \
+             come back. `groups reset` moves a group back to those"
+        );
+    }
 }

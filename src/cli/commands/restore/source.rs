@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use super::removed::{groups_from, warn_of_jumps};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -57,6 +58,8 @@ pub(crate) fn open(
     if choice.includes_deleted {
         reader.check_standalone()?;
         check_deleted(&deleted, choice.accepts_loss)?;
+        let revived = deleted.iter().filter(|it| it.records.has_records());
+        warn_of_jumps(revived.flat_map(|it| groups_from(&it.log, it.records.offsets.end)));
         let starts = deleted.iter().map(|it| (it.log.id, it.records.offsets.start)).collect();
         return Ok((Target::to_restore(from, reader, starts), deleted));
     }

@@ -77,12 +77,18 @@ impl Decider {
     /// Adds a result to the round and to the catalog, and returns the id of its log.
     pub(super) fn push_edit(&mut self, edit: Edit) -> Result<LogId, LogError> {
         let log = self.round.push_edit(&self.catalog, edit.clone())?;
-        let is_deletion = matches!(edit, Edit::Delete(_));
+        let deleted = match &edit {
+            Edit::Delete(_) | Edit::Unstage(..) => vec![log],
+            Edit::Replace(logs) => {
+                self.catalog.replaced_by(&Vec::from_iter(logs)).iter().map(|it| it.id).collect()
+            }
+            _ => Vec::new(),
+        };
         self.catalog.put(edit);
-        if is_deletion {
+        for id in deleted {
             // Only a standalone server's catalog marks its deleted logs.
-            self.catalog.put(Edit::Forget(log));
-            self.tails.remove(&log);
+            self.catalog.put(Edit::Forget(id));
+            self.tails.remove(&id);
         }
         Ok(log)
     }

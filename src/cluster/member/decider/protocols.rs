@@ -86,9 +86,10 @@ impl Decider {
         )
     }
 
-    /// Whether logs may be staged, at which a node of protocol 8 would stop.
-    pub(super) fn may_stage(&mut self) -> bool {
-        self.do_all_speak(protocol_of(StoredFeature::STAGED_LOGS.since), "topics can't be restored")
+    /// Whether logs may be staged, at which a node of protocol 8 would stop, or one of protocol 10 if they are
+    /// replacements. `feature` says which.
+    pub(super) fn may_stage(&mut self, feature: &StoredFeature) -> bool {
+        self.do_all_speak(protocol_of(feature.since), "topics can't be restored")
     }
 
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.

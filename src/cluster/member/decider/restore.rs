@@ -1,21 +1,29 @@
 //! Decides the steps of a restore, which `log/copies/restore` explains.
 
 use super::Decider;
-use crate::log::copies::restore::{Chunk, RestoreStep, RestoredLog};
+use crate::log::copies::restore::{Chunk, CopiedLog, RestoreStep, RestoredLog};
 use crate::log::node::replica::Command;
 use crate::log::{Change, LogError, LogId, LogName};
 
 impl Decider {
     pub(super) fn restore(&mut self, step: &RestoreStep) -> Result<(), LogError> {
         match step {
-            RestoreStep::Begin(_) if !self.may_stage() => Err(LogError::UpgradeNeeded),
+            RestoreStep::Begin(_) if !self.may_stage(&step.feature()) => {
+                Err(LogError::UpgradeNeeded)
+            }
             RestoreStep::Begin(logs) => {
                 let plan =
                     self.catalog.plan_staging(&RestoredLog::entries(logs), self.limits.max_logs)?;
                 self.change(&Change::All(plan)).map(drop)
             }
             RestoreStep::Append(name, id, chunk) => self.append_chunk(name, *id, chunk),
-            RestoreStep::Publish(logs) => self.publish(logs),
+            RestoreStep::Publish(logs) => {
+                self.publish(&RestoredLog::change_to_publish(logs), logs, &[])
+            }
+            RestoreStep::Swap(swap) => self.publish(&swap.change(), &swap.restored(), &swap.live),
+            RestoreStep::Cancel(topics) => {
+                self.change(&Change::All(self.catalog.plan_cancellation(topics))).map(drop)
+            }
         }
     }
 
@@ -33,9 +41,19 @@ impl Decider {
         Ok(())
     }
 
-    fn publish(&mut self, logs: &[RestoredLog]) -> Result<(), LogError> {
-        let edits = self.catalog.edits_of(&RestoredLog::change_to_publish(logs))?;
+    /// Decides a change that publishes `logs`, and deletes the `live` ones.
+    fn publish(
+        &mut self,
+        change: &Change,
+        logs: &[RestoredLog],
+        live: &[CopiedLog],
+    ) -> Result<(), LogError> {
+        let edits = self.catalog.edits_of(change)?;
         if !self.catalog.has_published(&RestoredLog::entries(logs)) {
+            // The tails have every append that was decided before this, and any later one finds its log replaced.
+            for log in live {
+                log.check_end(self.tail(log.entry.id).extent.append_offset)?;
+            }
             logs.iter()
                 .try_for_each(|log| log.check_end(self.tail(log.entry.id).extent.append_offset))?;
             for RestoredLog { entry, offsets, .. } in logs {

@@ -6,11 +6,12 @@ use super::*;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::protocol::{COMPRESSION_PROTOCOL, TRANSACTIONS_PROTOCOL};
 use crate::cluster::raft::tests::alone;
+use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
 use crate::log::handles::producers::Claim;
 use crate::log::{
-    Change, Definition, DefinitionChange, LogName, LogSettings, NumberEdit, ProducerEpoch,
-    ProducerStamp, SegmentInfo, SettingsChange, TransactionChange, TransactionError,
-    TransactionOutcome,
+    Change, Definition, DefinitionChange, LogEntry, LogName, LogSettings, NumberEdit,
+    ProducerEpoch, ProducerStamp, SegmentInfo, SettingsChange, Successor, TransactionChange,
+    TransactionError, TransactionOutcome,
 };
 use crate::service::ServiceError;
 use crate::service::{Batch, Producer};
@@ -140,6 +141,52 @@ async fn a_trim_stops_at_the_stable_offset() {
     assert!(matches!(decider.decide(&trim).await, Outcome::Trimmed(Offset(1))));
     decider.decide(&end(TransactionOutcome::Abort)).await;
     assert!(matches!(decider.decide(&trim).await, Outcome::Trimmed(Offset(3))));
+}
+
+/// A replacement of the log, and the requests for it.
+fn staged() -> LogEntry {
+    let mut entry = LogEntry::new(log().0, LogId(8), LogSettings::default());
+    entry.is_replacement = true;
+    entry
+}
+
+fn copy(offset: u64) -> Request {
+    let chunk = Chunk::new(ChunkHead::gap(Offset(offset)..Offset(offset + 1)), Vec::new()).unwrap();
+    Request::Restore(RestoreStep::Append(log().0, staged().id, chunk))
+}
+
+fn swap(end: u64) -> Request {
+    let end = Offset(end);
+    let offsets = Offset(0)..end;
+    let successor = Successor { entry: staged(), offsets, first_live: end, keeps_offsets: true };
+    let entry = LogEntry::new(log().0, log().1, LogSettings::default());
+    let live = vec![CopiedLog { entry, end, last_tag: None }];
+    Request::Restore(RestoreStep::Swap(Swap {
+        successors: vec![successor],
+        live,
+        may_pause: false,
+    }))
+}
+
+#[tokio::test]
+async fn what_races_a_swap_within_its_round_stops_it_or_is_rejected() {
+    let dir = tempfile::tempdir().unwrap();
+    let begin = RestoreStep::Begin(vec![RestoredLog { entry: staged(), ..RestoredLog::default() }]);
+    let requests = [plain(), Request::Restore(begin), copy(0), plain()];
+    let decider = &mut decider_after(dir.path(), requests).await;
+    let n_commands = decider.round.commands.len();
+    assert_eq!(rejection(decider, swap(1)).await.code(), "topic_busy");
+    assert_eq!(decider.round.commands.len(), n_commands);
+
+    for request in [copy(1), join()] {
+        decider.decide(&request).await;
+    }
+    assert_eq!(rejection(decider, swap(2)).await.code(), "transaction_open");
+    decider.decide(&end(TransactionOutcome::Commit)).await;
+    assert!(matches!(decider.decide(&swap(2)).await, Outcome::Changed(_)));
+    for late in [plain(), join()] {
+        assert_eq!(rejection(decider, late).await.code(), "log_replaced");
+    }
 }
 
 #[tokio::test]

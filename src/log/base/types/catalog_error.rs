@@ -226,6 +226,24 @@ pub enum CatalogError {
         /// The disk and its free space, as a clause.
         reason: String,
     },
+    /// The topic can't gain or lose a log until `topics restore --replace` has finished.
+    #[error("topic `{name}` is being replaced from a backup")]
+    TopicReplacing {
+        /// The topic's name.
+        name: String,
+    },
+    /// The topic wasn't replaced, because it has records that its replacement lacks.
+    #[error("topic `{name}` has got new records since they were last copied")]
+    TopicBusy {
+        /// The topic's name.
+        name: String,
+    },
+    /// The topic rejects appends for a moment, so that `topics restore --replace` can copy its last records.
+    #[error("appends to topic `{name}` are paused while it is replaced: nothing was appended")]
+    TopicPaused {
+        /// The topic's name.
+        name: String,
+    },
 }
 
 fn obstacle(n_members: u64) -> String {
@@ -293,6 +311,9 @@ impl CatalogError {
             CatalogError::BadRestore { .. } => "bad_restore",
             CatalogError::BeyondRetention { .. } => "beyond_retention",
             CatalogError::RestoreTooLarge { .. } => "restore_too_large",
+            CatalogError::TopicReplacing { .. } => "topic_replacing",
+            CatalogError::TopicBusy { .. } => "topic_busy",
+            CatalogError::TopicPaused { .. } => "topic_paused",
             CatalogError::Transaction(error) => error.code(),
         }
     }

@@ -53,10 +53,8 @@ impl Catalog {
             }
             Change::Stage(log) => self.edit_to_stage(log)?,
             Change::Publish(logs) => return self.edits_to_publish(logs),
-            Change::Delete { name, id } => {
-                self.find_stored(name, Some(*id))?;
-                Edit::Delete(name.clone())
-            }
+            Change::Replace { successors, live } => return self.edits_to_replace(successors, live),
+            Change::Delete { name, id } => self.edit_to_delete(name, *id)?,
             Change::Forget(id) => Edit::Forget(*id),
             Change::DeleteCursor { name, id, cursor, expected } => {
                 let found = self.find(name, Some(*id))?.find_cursor(cursor)?;
@@ -115,6 +113,7 @@ impl Catalog {
             return Err(CatalogError::LogExists { name: name.to_string() });
         }
         self.check_not_restoring(name)?;
+        self.check_not_replacing(name)?;
         if self.n_stored() >= max_logs {
             return Err(CatalogError::TooManyLogs { max: max_logs });
         }

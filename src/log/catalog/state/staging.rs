@@ -3,7 +3,7 @@
 //! Staged logs are kept apart, so clients, retention, compaction, backups and the bucket don't find them.
 //! Only code that keeps files, such as a node's checkpoint, asks for the *stored* logs, which include them.
 //!
-//! Invariant: a topic's logs are either all staged or all published.
+//! Invariant: a topic's staged logs are published together. Live logs of their names exist only beside a `replacement`.
 
 use std::collections::BTreeSet;
 
@@ -34,9 +34,20 @@ impl Catalog {
         (0..).map_while(|number| self.staged.get(&topic.partition(number)?)).collect()
     }
 
-    /// Whether the topic of this log is being restored.
+    pub(crate) fn is_staged(&self, name: &LogName, id: LogId) -> bool {
+        self.staged.get(name).is_some_and(|log| log.id == id)
+    }
+
+    /// Whether the topic of this log is being restored, and is hidden because it has no live logs.
     pub(crate) fn is_restoring(&self, log: &LogName) -> bool {
-        self.staged.contains_key(&log.topic_name())
+        let topic = log.topic_name();
+        self.staged.contains_key(&topic) && self.logs_of_topic(&topic).next().is_none()
+    }
+
+    /// Partition 0 of the live or the staged topic that a log belongs to.
+    pub(in crate::log) fn first_partition_of(&self, log: &LogEntry) -> Option<&LogEntry> {
+        let logs = if self.is_staged(&log.name, log.id) { &self.staged } else { &self.logs };
+        logs.get(&log.name.topic_name())
     }
 
     pub(in crate::log) fn check_not_restoring(&self, log: &LogName) -> Result<(), CatalogError> {
@@ -57,14 +68,15 @@ impl Catalog {
         }
     }
 
-    /// Like [`Catalog::find`], but finds a staged log, too.
+    /// Like [`Catalog::find`], but finds a staged log, too. Without an id, a live log of the name goes first.
     pub(crate) fn find_stored(
         &self,
         name: &LogName,
         id: Option<LogId>,
     ) -> Result<&LogEntry, CatalogError> {
         match self.staged.get(name) {
-            Some(log) if id.is_none_or(|id| id == log.id) => Ok(log),
+            Some(log) if id == Some(log.id) => Ok(log),
+            Some(log) if id.is_none() && !self.logs.contains_key(name) => Ok(log),
             _ => self.find(name, id),
         }
     }
@@ -73,7 +85,7 @@ impl Catalog {
     pub(crate) fn find_staged(&self, name: &LogName, id: LogId) -> Result<&LogEntry, CatalogError> {
         match self.staged.get(name) {
             Some(log) if log.id == id => Ok(log),
-            _ if self.is_restoring(name) => {
+            _ if self.staged.contains_key(&name.topic_name()) => {
                 Err(CatalogError::LogReplaced { name: name.to_string() })
             }
             _ => {
@@ -91,8 +103,10 @@ impl Catalog {
         max_logs: u64,
     ) -> Result<Vec<Change>, CatalogError> {
         let topics = topics_of(logs);
-        topics.iter().try_for_each(|topic| self.check_unpublished(topic))?;
-        self.check_unconsumed(&topics)?;
+        if !logs.iter().all(|log| log.is_replacement) {
+            topics.iter().try_for_each(|topic| self.check_unpublished(topic))?;
+            self.check_unconsumed(&topics)?;
+        }
         let old = Vec::from_iter(topics.iter().flat_map(|topic| self.staged_topic(topic)));
         let free = max_logs.saturating_sub(self.n_stored() - old.len() as u64);
         if logs.len() as u64 > free {
@@ -107,7 +121,7 @@ impl Catalog {
     }
 
     /// Fails as [`Catalog::plan_staging`] would once the topics of these logs are deleted. Returns the logs that those
-    /// topics have now, be they published or staged.
+    /// topics have now, be they published or staged. Replacements need no deletion, so they get only the staged ones.
     pub(crate) fn check_staging(
         &self,
         logs: &[&LogEntry],
@@ -115,15 +129,28 @@ impl Catalog {
     ) -> Result<Vec<LogEntry>, CatalogError> {
         let mut existing = Vec::new();
         let mut without = self.clone();
+        let needs_deletion = !logs.iter().all(|log| log.is_replacement);
         for topic in topics_of(logs) {
-            for log in self.logs_of_topic(&topic) {
-                without.remove_log(&log.name);
-                existing.push(log.clone());
+            if needs_deletion {
+                for log in self.logs_of_topic(&topic) {
+                    without.remove_log(&log.name);
+                    existing.push(log.clone());
+                }
             }
             existing.extend(self.staged_topic(&topic).into_iter().cloned());
         }
         without.plan_staging(logs, max_logs)?;
         Ok(existing)
+    }
+
+    /// The changes that drop the staged logs of some topics. With an id, a topic's first log has to have it, so that a
+    /// delayed request leaves a later restore alone.
+    pub(crate) fn plan_cancellation(&self, topics: &[(LogName, Option<LogId>)]) -> Vec<Change> {
+        let named =
+            topics.iter().filter(|(topic, id)| id.is_none_or(|id| self.is_staged(topic, id)));
+        let topics = BTreeSet::from_iter(named.map(|(topic, _)| topic));
+        let logs = topics.into_iter().flat_map(|topic| self.staged_topic(topic));
+        logs.map(|log| Change::Delete { name: log.name.clone(), id: log.id }).collect()
     }
 
     /// The ids of these logs, if their run has staged them already.
@@ -141,8 +168,14 @@ impl Catalog {
         logs.iter().all(|log| self.find(&log.name, Some(log.id)).is_ok())
     }
 
+    /// Whether no staged log has this one's name, and no live one either unless it is to be replaced.
+    pub(in crate::log::catalog) fn is_free_to_stage(&self, log: &LogEntry) -> bool {
+        !self.staged.contains_key(&log.name)
+            && (log.is_replacement || !self.logs.contains_key(&log.name))
+    }
+
     pub(super) fn edit_to_stage(&self, log: &LogEntry) -> Result<Edit, CatalogError> {
-        if self.find_stored(&log.name, None).is_ok() {
+        if !self.is_free_to_stage(log) {
             return Err(CatalogError::LogExists { name: log.name.to_string() });
         }
         Ok(Edit::Stage(Box::new(log.clone())))
@@ -153,27 +186,40 @@ impl Catalog {
         if self.has_published(&logs) {
             return Ok(Vec::new());
         }
+        let published = self.published_entries(&logs, 0)?;
+        let topics = topics_of(&logs);
+        topics.iter().try_for_each(|topic| self.check_unpublished(topic))?;
+        self.check_unconsumed(&topics)?;
+        Ok(published.into_iter().map(|log| Edit::Publish(Box::new(log))).collect())
+    }
+
+    /// The staged logs of whole topics, with the cursors of these entries. They have to fit into the catalog once other
+    /// logs have freed `freed_bytes`.
+    pub(super) fn published_entries(
+        &self,
+        logs: &[&LogEntry],
+        freed_bytes: u64,
+    ) -> Result<Vec<LogEntry>, CatalogError> {
         // The cursors' idle times start again, or the groups of an old backup would expire at once.
         let updated_us = unix_micros();
-        let mut edits = Vec::new();
+        let mut entries = Vec::new();
         let mut added_bytes = 0;
-        for log in &logs {
+        for log in logs {
             let staged = self.find_staged(&log.name, log.id)?;
             let mut published =
                 staged.with_cursors(log.cursors().map(|it| Cursor { updated_us, ..it.clone() }));
             published.restore_run = 0;
+            published.is_replacement = false;
             added_bytes += log_bytes(&published).saturating_sub(log_bytes(staged));
-            edits.push(Edit::Publish(Box::new(published)));
+            entries.push(published);
         }
-        let topics = topics_of(&logs);
-        if topics.iter().flat_map(|topic| self.staged_topic(topic)).count() > logs.len() {
+        if topics_of(logs).iter().flat_map(|topic| self.staged_topic(topic)).count() > logs.len() {
             return Err(CatalogError::bad_restore(
                 "it would publish only some partitions of a topic",
             ));
         }
-        self.check_unconsumed(&topics)?;
-        self.check_size(added_bytes, 0, MAX_BYTES)?;
-        Ok(edits)
+        self.check_size(added_bytes, freed_bytes, MAX_BYTES)?;
+        Ok(entries)
     }
 
     fn check_unpublished(&self, topic: &LogName) -> Result<(), CatalogError> {
@@ -196,6 +242,7 @@ impl Catalog {
 
     pub(in crate::log) fn put_staged(&mut self, log: LogEntry) {
         self.had_staged_logs = true;
+        self.had_replacements |= log.is_replacement;
         self.n_bytes += log_bytes(&log);
         self.unmark_deleted(log.id);
         self.staged.insert_mut(log.name.clone(), log);
@@ -207,6 +254,6 @@ impl Catalog {
     }
 }
 
-fn topics_of(logs: &[&LogEntry]) -> BTreeSet<LogName> {
+pub(super) fn topics_of(logs: &[&LogEntry]) -> BTreeSet<LogName> {
     logs.iter().map(|log| log.name.topic_name()).collect()
 }

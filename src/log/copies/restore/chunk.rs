@@ -3,6 +3,8 @@
 //! Invariant: a [`Chunk`] has been verified, so only a failing disk can keep it out of a log that it continues. A chunk
 //! that the applier rejected would stop every node.
 
+use std::ops::Range;
+
 use crate::log::base::format::frame::{self, BatchFields};
 use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::format::message::{DecodeError, MessageReader, MessageWriter};
@@ -49,7 +51,12 @@ pub(crate) struct Chunk {
 }
 
 impl ChunkHead {
-    const fn first_lost(&self) -> Offset {
+    /// The head of a chunk that leaves these offsets empty.
+    pub(crate) fn gap(offsets: Range<Offset>) -> ChunkHead {
+        ChunkHead { start: offsets.start, end: offsets.end, ..ChunkHead::default() }
+    }
+
+    pub(super) const fn first_lost(&self) -> Offset {
         Offset(self.end.0.saturating_sub(self.n_lost))
     }
 

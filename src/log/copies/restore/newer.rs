@@ -6,16 +6,18 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::mem;
+use std::ops::Range;
 
 use super::chunk::ChunkHead;
-use super::source::{ChunkReader, MAX_CHUNK_BYTES, encode_bare};
-use crate::log::base::format::frame;
-use crate::log::base::format::pack::split_frame;
+use super::live::{Part, records};
+use super::source::{MAX_CHUNK_BYTES, encode_bare};
 use crate::log::base::format::record::RecordRef;
-use crate::log::base::types::{CatalogError, LogError, Offset};
+use crate::log::base::types::Offset;
 
-/// Each partition is read in steps of about this size, because all of them are open at once.
-const READ_BYTES: usize = 64 << 10;
+/// All partitions are open at once, so they share the offsets of the first read, and the size of the later ones.
+const FIRST_READ_OFFSETS: u64 = 1024;
+const READ_BYTES: usize = 4 << 20;
+const MIN_READ_BYTES: usize = 64 << 10;
 
 /// The most bytes that wait to be sent, in all partitions together.
 const MAX_WAITING_BYTES: usize = 32 << 20;
@@ -30,21 +32,26 @@ pub(crate) struct Tail {
 }
 
 /// One partition of the newer topic.
-struct Input<'r, 'a> {
-    reader: &'r mut ChunkReader<'a>,
+struct Input {
+    number: usize,
+    end: Offset,
     /// The last chunk that was read, and the position of its next frame.
     head: ChunkHead,
     frames: Vec<u8>,
     position: usize,
-    /// The number of offsets to read at a time.
+    /// The number of offsets to read at a time, and the size that this should lead to.
     width: u64,
+    read_bytes: usize,
 }
+
+/// Gets the number of a partition of the newer topic, and returns the first chunk of a range of it.
+pub(crate) type Read<'a, E> = dyn FnMut(usize, Range<Offset>) -> Result<Part, E> + 'a;
+
+/// Chooses the restored partition of a record, which the newer topic has in the partition of this number.
+pub(crate) type Place<'a, E> = dyn FnMut(u32, &RecordRef<'_>) -> Result<u32, E> + 'a;
 
 /// Gets the number of a restored partition, and its next chunk.
 pub(crate) type Deliver<'a, E> = dyn FnMut(usize, ChunkHead, Vec<u8>) -> Result<(), E> + 'a;
-
-/// Chooses the restored partition of a record, by the number of its own partition and by its key.
-pub(crate) type Place<'a> = dyn Fn(u32, Option<&[u8]>) -> Result<u32, CatalogError> + 'a;
 
 impl Tail {
     /// A partition that ends at `end`, and whose last record has the timestamp `newest_us`.
@@ -56,8 +63,8 @@ impl Tail {
         }
     }
 
-    pub(crate) const fn end(&self) -> Offset {
-        self.head.end
+    pub(crate) const fn newest_us(&self) -> u64 {
+        self.newest_us
     }
 
     fn push(&mut self, record: &RecordRef<'_>, is_compressed: bool) {
@@ -74,49 +81,53 @@ impl Tail {
     }
 }
 
-impl Input<'_, '_> {
+impl Input {
     /// The next record. It stays the next one until the caller moves `position`.
-    fn peek(&mut self) -> Result<Option<RecordRef<'_>>, LogError> {
-        let end = self.reader.log.end;
+    fn peek<E>(&mut self, read: &mut Read<'_, E>) -> Result<Option<RecordRef<'_>>, E> {
         while self.position == self.frames.len() {
             let start = self.head.end;
-            if start >= end {
+            if start >= self.end {
                 return Ok(None);
             }
-            let n_offsets = self.width.min(end.since(start));
-            (self.head, self.frames) = self.reader.read(start..start.plus(n_offsets))?;
+            let n_offsets = self.width.min(self.end.since(start));
+            (self.head, self.frames) = read(self.number, start..start.plus(n_offsets))?;
             self.position = 0;
-            let is_short = self.frames.len() < READ_BYTES;
+            let is_short = self.frames.len() < self.read_bytes;
             self.width = if is_short { n_offsets.saturating_mul(2) } else { n_offsets.div_ceil(2) };
         }
-        let decoded = split_frame(&self.frames[self.position..])
-            .and_then(|(bytes, _)| frame::decode_with(bytes, true));
-        Ok(Some(decoded.map_err(|reason| CatalogError::bad_restore(reason.to_string()))?))
+        Ok(records(&self.frames[self.position..]).next().map(|(record, _)| record))
     }
 }
 
-/// Appends the records of all `readers`, which are the newer topic's partitions in their order, to the `tails`.
-pub(crate) fn append<E: From<LogError>>(
-    readers: &mut [ChunkReader<'_>],
+/// Appends the records at these offsets, with a range for each partition of the newer topic, to the `tails`.
+pub(crate) fn append<E>(
+    offsets: &[Range<Offset>],
     tails: &mut [Tail],
-    place: &Place<'_>,
+    read: &mut Read<'_, E>,
+    place: &mut Place<'_, E>,
     deliver: &mut Deliver<'_, E>,
 ) -> Result<(), E> {
-    let mut inputs = Vec::from_iter(readers.iter_mut().map(|reader| {
-        let head = ChunkHead { end: reader.log.restored.offsets.start, ..ChunkHead::default() };
-        Input { reader, head, frames: Vec::new(), position: 0, width: 1 }
+    let n_inputs = offsets.len().max(1);
+    let mut inputs = Vec::from_iter(offsets.iter().enumerate().map(|(number, range)| Input {
+        number,
+        end: range.end,
+        head: ChunkHead::gap(range.start..range.start),
+        frames: Vec::new(),
+        position: 0,
+        width: FIRST_READ_OFFSETS.div_ceil(n_inputs as u64),
+        read_bytes: (READ_BYTES / n_inputs).max(MIN_READ_BYTES),
     }));
     let mut by_time = BinaryHeap::new();
     for (number, input) in inputs.iter_mut().enumerate() {
-        by_time.extend(input.peek()?.map(|record| Reverse((record.timestamp_us, number))));
+        by_time.extend(input.peek(read)?.map(|record| Reverse((record.timestamp_us, number))));
     }
     let mut waiting_bytes = 0;
     while let Some(Reverse((_, number))) = by_time.pop() {
         let input = &mut inputs[number];
         let is_compressed = input.head.is_compressed;
-        let Some(record) = input.peek()? else { continue };
+        let Some(record) = input.peek(read)? else { continue };
         let frame_bytes = record.frame_bytes;
-        let partition = place(number as u32, record.key).map_err(LogError::from)? as usize;
+        let partition = place(number as u32, &record)? as usize;
         let tail = &mut tails[partition];
         if tail.frames.len() as u64 + frame_bytes > MAX_CHUNK_BYTES {
             waiting_bytes -= tail.frames.len();
@@ -130,7 +141,7 @@ pub(crate) fn append<E: From<LogError>>(
             waiting_bytes = 0;
         }
         input.position += frame_bytes as usize;
-        by_time.extend(input.peek()?.map(|record| Reverse((record.timestamp_us, number))));
+        by_time.extend(input.peek(read)?.map(|record| Reverse((record.timestamp_us, number))));
     }
     flush_all(tails, deliver)
 }

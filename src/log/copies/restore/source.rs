@@ -117,6 +117,11 @@ impl SourceLog {
         Ok(log)
     }
 
+    /// The offsets whose records are restored.
+    pub(crate) const fn offsets(&self) -> Range<Offset> {
+        self.restored.offsets.start..self.end
+    }
+
     /// The size that the offsets to restore have in the source. A part of a segment takes its share of the offsets.
     pub(super) fn size_in(&self, reader: &LogReader) -> u64 {
         let start = self.restored.offsets.start;
@@ -147,10 +152,15 @@ impl SourceLog {
         if self.left_over.iter().any(|segment| segment.contains(&offsets.start)) {
             return 0;
         }
-        let Some(baseline) = &self.baseline else { return count };
-        let limit = baseline.legacy_limit.unwrap_or(u64::MAX);
-        baseline.lower(offsets, count, limit - limit / 8)
+        lowered(self.baseline.as_ref(), offsets, count)
     }
+}
+
+/// What the records at these offsets count under their log's baseline.
+pub(super) fn lowered(baseline: Option<&Baseline>, offsets: &Range<Offset>, count: u64) -> u64 {
+    let Some(baseline) = baseline else { return count };
+    let limit = baseline.legacy_limit.unwrap_or(u64::MAX);
+    baseline.lower(offsets, count, limit - limit / 8)
 }
 
 /// The baseline of a log. For a directory from before packs had counts, it is the one that a server would take.
@@ -167,6 +177,13 @@ fn baseline_of(catalog: &Catalog, entry: &LogEntry, reader: &LogReader) -> Optio
 }
 
 impl Alterations {
+    /// The entries of a live topic's logs, with the altered settings.
+    pub(crate) fn apply_to_live(&self, logs: &[&LogEntry]) -> Result<Vec<LogEntry>, CatalogError> {
+        let mut catalog = Catalog::default();
+        logs.iter().for_each(|log| catalog.put_entry(log.with_cursors([])));
+        logs.iter().map(|log| self.apply(&catalog, log, Offset(0))).collect()
+    }
+
     /// The entry that a log of the catalog gets on the server.
     fn apply(
         &self,
@@ -201,7 +218,7 @@ impl ChunkReader<'_> {
         start: Offset,
     ) -> Result<Option<(ChunkHead, Vec<u8>)>, LogError> {
         let offsets = &self.log.restored.offsets;
-        let gap_to = |end| Ok(Some((ChunkHead { start, end, ..ChunkHead::default() }, Vec::new())));
+        let gap_to = |end| Ok(Some((ChunkHead::gap(start..end), Vec::new())));
         if start < offsets.start {
             gap_to(offsets.start)
         } else if start < self.log.end {
@@ -211,6 +228,19 @@ impl ChunkReader<'_> {
         } else {
             Ok(None)
         }
+    }
+
+    /// The first chunk of any range. It has a gap for the offsets that aren't restored from this log.
+    pub(crate) fn chunk_in(
+        &mut self,
+        range: Range<Offset>,
+    ) -> Result<(ChunkHead, Vec<u8>), LogError> {
+        let own = self.log.offsets();
+        if own.contains(&range.start) {
+            return self.read(range.start..range.end.min(own.end));
+        }
+        let end = if range.start < own.start { own.start.min(range.end) } else { range.end };
+        Ok((ChunkHead::gap(range.start..end), Vec::new()))
     }
 
     /// The timestamp of the first record from an offset on. The reads begin small, since a topic may have thousands of
@@ -226,20 +256,10 @@ impl ChunkReader<'_> {
     }
 
     /// Reads the first chunk of a range.
-    pub(super) fn read(&mut self, range: Range<Offset>) -> Result<(ChunkHead, Vec<u8>), LogError> {
+    pub(crate) fn read(&mut self, range: Range<Offset>) -> Result<(ChunkHead, Vec<u8>), LogError> {
         let frames = self.reader.frames(range.clone())?;
-        let is_compressed = self.log.compresses || frames.is_compressed || frames.needs_compression;
-        let mut head = ChunkHead {
-            start: range.start,
-            end: frames.end(),
-            is_compressed,
-            ..ChunkHead::default()
-        };
-        let mut bytes = Vec::with_capacity(frames.bytes.len() / 4 * 5);
-        let kept_bytes = self.convert(&frames, &mut head, &mut bytes)?;
-        let count = frames
-            .count
-            .map_or(kept_bytes, |count| share(count, kept_bytes, frames.bytes.len() as u64));
+        let (mut head, bytes, count) = chunk_of(&frames, range.start, &mut |it| self.admit(it))?;
+        head.is_compressed |= self.log.compresses;
         let lowered = self.log.count_of(&(head.start..head.end), count);
         if self.counts_all || frames.count.is_some() || lowered < count {
             head.count = Some(lowered);
@@ -247,46 +267,6 @@ impl ChunkReader<'_> {
         self.tally.n_lost += head.n_lost.min(head.end.since(self.tally.end));
         self.tally.end = self.tally.end.max(head.end);
         Ok((head, bytes))
-    }
-
-    /// Encodes the committed records into `bytes`, and returns the size that they have in the source. Ends the chunk
-    /// early if it is full, and after a run of lost records.
-    fn convert(
-        &mut self,
-        frames: &Frames,
-        head: &mut ChunkHead,
-        bytes: &mut Vec<u8>,
-    ) -> Result<u64, LogError> {
-        let mut kept_bytes = 0;
-        let mut lost: Option<Range<Offset>> = None;
-        let mut rest = &frames.bytes[..];
-        while !rest.is_empty() {
-            // The read has verified the checksums.
-            let decoded = split_frame(rest)
-                .and_then(|(it, after)| Ok((frame::decode_with(it, true)?, after)));
-            let (record, after) =
-                decoded.map_err(|reason| CatalogError::bad_restore(reason.to_string()))?;
-            rest = after;
-            let is_full =
-                !bytes.is_empty() && bytes.len() as u64 + record.frame_bytes > MAX_CHUNK_BYTES;
-            if record.record_type == TYPE_LOST
-                && lost.as_ref().is_none_or(|lost| lost.end == record.offset)
-            {
-                lost = Some(lost.map_or(record.offset, |lost| lost.start)..record.offset.next());
-            } else if lost.is_some() || is_full {
-                head.end = record.offset;
-                break;
-            } else if self.admit(&record) {
-                encode_bare(&record, record.offset, record.timestamp_us, bytes);
-                kept_bytes += record.frame_bytes;
-            }
-        }
-        let of_block = (head.end > frames.next).then_some(frames.next..frames.next);
-        if let Some(lost) = lost.or(of_block) {
-            head.end = if lost.end == frames.next { frames.end() } else { lost.end };
-            head.n_lost = head.end.since(lost.start);
-        }
-        Ok(kept_bytes)
     }
 
     /// Whether a record is restored. Adds it to the tally.
@@ -308,6 +288,63 @@ impl ChunkReader<'_> {
         }
         fate == Fate::Committed
     }
+}
+
+/// Makes a chunk of the first of these frames, which begin at `start`. It has the records that `admit` accepts. Also
+/// returns what those count towards a size limit in their source.
+pub(super) fn chunk_of(
+    frames: &Frames,
+    start: Offset,
+    admit: &mut dyn FnMut(&RecordRef<'_>) -> bool,
+) -> Result<(ChunkHead, Vec<u8>, u64), LogError> {
+    let is_compressed = frames.is_compressed || frames.needs_compression;
+    let mut head = ChunkHead { is_compressed, ..ChunkHead::gap(start..frames.end()) };
+    let mut bytes = Vec::with_capacity(frames.bytes.len() / 4 * 5);
+    let kept_bytes = convert(frames, admit, &mut head, &mut bytes)?;
+    let count = frames
+        .count
+        .map_or(kept_bytes, |count| share(count, kept_bytes, frames.bytes.len() as u64));
+    Ok((head, bytes, count))
+}
+
+/// Encodes the admitted records into `bytes`, and returns the size that they have in the source. Ends the chunk
+/// early if it is full, and after a run of lost records.
+fn convert(
+    frames: &Frames,
+    admit: &mut dyn FnMut(&RecordRef<'_>) -> bool,
+    head: &mut ChunkHead,
+    bytes: &mut Vec<u8>,
+) -> Result<u64, LogError> {
+    let mut kept_bytes = 0;
+    let mut lost: Option<Range<Offset>> = None;
+    let mut rest = &frames.bytes[..];
+    while !rest.is_empty() {
+        // The read has verified the checksums.
+        let decoded =
+            split_frame(rest).and_then(|(it, after)| Ok((frame::decode_with(it, true)?, after)));
+        let (record, after) =
+            decoded.map_err(|reason| CatalogError::bad_restore(reason.to_string()))?;
+        rest = after;
+        let is_full =
+            !bytes.is_empty() && bytes.len() as u64 + record.frame_bytes > MAX_CHUNK_BYTES;
+        if record.record_type == TYPE_LOST
+            && lost.as_ref().is_none_or(|lost| lost.end == record.offset)
+        {
+            lost = Some(lost.map_or(record.offset, |lost| lost.start)..record.offset.next());
+        } else if lost.is_some() || is_full {
+            head.end = record.offset;
+            break;
+        } else if admit(&record) {
+            encode_bare(&record, record.offset, record.timestamp_us, bytes);
+            kept_bytes += record.frame_bytes;
+        }
+    }
+    let of_block = (head.end > frames.next).then_some(frames.next..frames.next);
+    if let Some(lost) = lost.or(of_block) {
+        head.end = if lost.end == frames.next { frames.end() } else { lost.end };
+        head.n_lost = head.end.since(lost.start);
+    }
+    Ok(kept_bytes)
 }
 
 /// Appends the frame of a record without its transaction, producer and batch.

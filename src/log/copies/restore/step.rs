@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::chunk::{Chunk, MAX_END};
+use super::swap::Swap;
 use crate::log::base::format::message::{MessageReader, MessageWriter};
 use crate::log::base::types::{CatalogError, LogError, LogId, LogName, Offset};
-use crate::log::catalog::{Change, CursorUpdate, GroupChange, LogEntry, codec};
+use crate::log::catalog::{Change, CursorUpdate, GroupChange, LogEntry, StoredFeature, codec};
 
 /// The longest string that Kafka's protocol can carry.
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;
@@ -17,6 +18,27 @@ pub(crate) enum RestoreStep {
     Begin(Vec<RestoredLog>),
     Append(LogName, LogId, Chunk),
     Publish(Vec<RestoredLog>),
+    Swap(Swap),
+    /// Drops the staged logs of some topics, if there are any. An id has to be that of the topic's first staged log.
+    Cancel(Vec<(LogName, Option<LogId>)>),
+}
+
+impl RestoreStep {
+    /// Whether the step takes disk space. The others may be what frees some.
+    pub(crate) const fn needs_space(&self) -> bool {
+        matches!(self, RestoreStep::Begin(_) | RestoreStep::Append(..))
+    }
+
+    /// The newest feature that the step stores.
+    pub(crate) fn feature(&self) -> StoredFeature {
+        match self {
+            RestoreStep::Begin(logs) => RestoredLog::feature(logs),
+            RestoreStep::Swap(_) => StoredFeature::REPLACEMENTS,
+            RestoreStep::Append(..) | RestoreStep::Publish(_) | RestoreStep::Cancel(_) => {
+                StoredFeature::STAGED_LOGS
+            }
+        }
+    }
 }
 
 /// A log as it is going to be published.
@@ -32,9 +54,18 @@ pub(crate) struct RestoredLog {
 }
 
 impl RestoredLog {
-    pub(crate) fn encode_entry(&self) -> Vec<u8> {
+    /// The newest feature that staging these logs stores.
+    pub(crate) fn feature(logs: &[RestoredLog]) -> StoredFeature {
+        if logs.iter().any(|log| log.entry.is_replacement) {
+            StoredFeature::REPLACEMENTS
+        } else {
+            StoredFeature::STAGED_LOGS
+        }
+    }
+
+    pub(crate) fn encode_entry(entry: &LogEntry) -> Vec<u8> {
         let mut message = MessageWriter::default();
-        codec::write_log(&mut message, &self.entry);
+        codec::write_log(&mut message, entry);
         message.into_bytes()
     }
 
@@ -66,6 +97,9 @@ impl RestoredLog {
         let names = BTreeSet::from_iter(logs.iter().map(|log| &log.entry.name));
         if logs.is_empty() || names.len() < logs.len() {
             return Err(CatalogError::bad_restore("it names no log, or one log twice"));
+        }
+        if logs.iter().any(|log| log.entry.is_replacement != logs[0].entry.is_replacement) {
+            return Err(CatalogError::bad_restore("only some of its logs are replacements"));
         }
         for name in &names {
             let previous = name.partition(name.partition_number().cast_signed() - 1);

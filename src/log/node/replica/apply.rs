@@ -10,7 +10,7 @@ use super::{Replica, State};
 use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::format::message::DecodeError;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName, Offset};
-use crate::log::catalog::{Catalog, Edit, Extent};
+use crate::log::catalog::{Catalog, Edit, Extent, LogEntry};
 use crate::log::copies::restore::Chunk;
 use crate::log::handles::log::Log;
 use crate::log::single::reading::view::SegmentInfo;
@@ -60,6 +60,11 @@ impl Replica {
         while let Some((log, command)) = commands.get(applier.n_executed) {
             if let n_edits @ 1.. = self.edit_catalog(&commands[applier.n_executed..], changed) {
                 applier.n_executed += n_edits;
+                continue;
+            }
+            if let Command::Replace(logs) = command {
+                self.replace(id, logs).into_iter().for_each(&mut *changed);
+                applier.n_executed += 1;
                 continue;
             }
             let executed = self.execute(id, *log, command, source, &mut applier.buffer);
@@ -132,6 +137,20 @@ impl Replica {
         n_edits
     }
 
+    /// Swaps staged logs for the live ones of their topics in one step, and returns the ids of the deleted logs.
+    fn replace(&self, entry: EntryId, logs: &[LogEntry]) -> Vec<LogId> {
+        let mut state = self.state();
+        let replaced = Arc::make_mut(&mut state.catalog).put_successors(logs.to_vec());
+        for id in &replaced {
+            if let Some(log) = state.logs.remove(id) {
+                log.mark_deleted();
+                state.deleted.push(log);
+            }
+        }
+        state.reshaped_before = entry.index + 1;
+        replaced
+    }
+
     /// Executes one command that isn't an edit. If that fails, the command has no effect on the applied state.
     fn execute(
         &self,
@@ -178,7 +197,7 @@ impl Replica {
             Command::Delete => {
                 let mut state = self.state();
                 log.mark_deleted();
-                state.change(|catalog| catalog.remove_log(name));
+                state.change(|catalog| catalog.remove_stored(name, id));
                 state.logs.remove(&id);
                 state.deleted.push(Arc::clone(&log));
                 state.reshaped_before = entry.index + 1;
@@ -186,6 +205,7 @@ impl Replica {
             Command::Create(..)
             | Command::Stage(_)
             | Command::Publish(_)
+            | Command::Replace(_)
             | Command::SetCursor(_)
             | Command::DeleteCursor(_)
             | Command::SetGroup(..)

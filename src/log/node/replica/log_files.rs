@@ -63,11 +63,12 @@ impl Replica {
         };
         let opened = self.open_files(log, closed).map_err(as_damage)?;
         // The log follows the catalog before the check for damage, since only the catalog reveals a missing `outcomes`.
-        log.follow(Some(&opened), &self.numbers(&log.name));
+        let entry = self.entry(log);
+        log.follow(Some(&opened), &entry.numbers);
         opened.refusal().map(as_damage).map_or(Ok(()), Err)?;
         opened.commit(opened.append_offset());
         opened.raise_trimmed_to(log.extent().first_local);
-        opened.hide_before(self.catalog().deleted_to(&log.name));
+        opened.hide_before(entry.deleted_to);
         Ok(Arc::new(opened))
     }
 

@@ -33,7 +33,7 @@ impl Replica {
     /// and so have forgotten some batches. The peer would forget those, too, as it applies the later entries.
     pub(crate) fn export_producers(&self, id: LogId) -> Result<Vec<u8>, LogError> {
         // No producer can append to a staged log, and each pack of its restore would outdate the scan.
-        let log = self.log(id).filter(|log| !self.catalog().is_restoring(&log.name));
+        let log = self.log(id).filter(|log| !self.catalog().is_staged(&log.name, id));
         let Some(log) = log else { return Ok(Vec::new()) };
         match self.with_log(&log, |open| log.producers.export(open)) {
             Err(_) if log.check_exists().is_err() => Ok(Vec::new()),
@@ -47,7 +47,7 @@ impl Replica {
         let mut logs = Vec::from_iter(self.state().logs.values().cloned());
         // Each pack of a restore outdates its log's table, so a staged log would be scanned again and again.
         let catalog = self.catalog();
-        logs.retain(|log| !catalog.is_restoring(&log.name));
+        logs.retain(|log| !catalog.is_staged(&log.name, log.id));
         logs.retain(|log| log.producers.needs_scan(&log.dir, log.extent().append_offset));
         logs
     }

@@ -68,6 +68,8 @@ pub(crate) enum Command<'a> {
     Stage(Box<LogEntry>),
     /// Replaces a staged log's entry by this published one.
     Publish(Box<LogEntry>),
+    /// Deletes all live logs of some topics, and publishes these staged ones. It carries the default log's id.
+    Replace(Vec<LogEntry>),
     /// Appends the frames of a chunk to a staged log, as one pack.
     AppendPack(ChunkHead, Cow<'a, [u8]>),
 }
@@ -81,7 +83,7 @@ impl<'a> Round<'a> {
         edit: Edit,
     ) -> Result<LogId, CatalogError> {
         let id = match &edit {
-            Edit::Create(_, id, _) | Edit::Forget(id) => *id,
+            Edit::Create(_, id, _) | Edit::Forget(id) | Edit::Unstage(_, id) => *id,
             Edit::Stage(log) | Edit::Publish(log) => log.id,
             _ => catalog.find_stored(edit.existing_log().unwrap_or(&LogName::default()), None)?.id,
         };
@@ -93,7 +95,8 @@ impl<'a> Round<'a> {
                 Command::Configure(settings)
             }
             Edit::Define(_, definition) => Command::Define(definition),
-            Edit::Delete(_) | Edit::Forget(_) => Command::Delete,
+            Edit::Delete(_) | Edit::Forget(_) | Edit::Unstage(..) => Command::Delete,
+            Edit::Replace(logs) => Command::Replace(logs),
             Edit::SetCursor(_, cursor) => Command::SetCursor(cursor),
             Edit::DeleteCursor(_, cursor) => Command::DeleteCursor(cursor),
             Edit::SetGroup(name, state) => Command::SetGroup(name, state),
@@ -152,6 +155,7 @@ impl<'a> Command<'a> {
     pub(super) const fn changes_logs(&self) -> bool {
         self.creates_log()
             || matches!(self, Command::Configure(_) | Command::Define(_) | Command::Delete)
+            || matches!(self, Command::Replace(_))
     }
 
     pub(super) const fn creates_log(&self) -> bool {
@@ -178,6 +182,7 @@ impl<'a> Command<'a> {
             | Command::Trim(_)
             | Command::Stage(_)
             | Command::AppendPack(..)
+            | Command::Replace(_)
             | Command::Create(..)
             | Command::Configure(_)
             | Command::Define(_)
@@ -231,6 +236,7 @@ impl<'a> Command<'a> {
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
             Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
             Command::Publish(log) => message.message(19, |message| codec::write_log(message, log)),
+            Command::Replace(logs) => message.message(23, |it| codec::write_entries(it, logs)),
             Command::AppendPack(head, frames) => message.message(20, |message| {
                 head.write(message);
                 message.bytes(6, frames);
@@ -278,7 +284,8 @@ impl<'a> Command<'a> {
             message.flag(21)?.then_some(Command::MarkPlainBatches),
             message.flag(22)?.then_some(Command::MarkSmallBatches),
         ];
-        let mut commands = fields.into_iter().flatten();
+        let replacement = message.message(23, codec::read_logs)?.map(Command::Replace);
+        let mut commands = fields.into_iter().flatten().chain(replacement);
         match (commands.next(), commands.next()) {
             (Some(command), None) => Ok(command),
             (None, _) => Err(DecodeError::Newer),

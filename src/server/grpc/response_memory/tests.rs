@@ -111,6 +111,8 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
         | "AppendToRestore"
         | "PublishRestore"
         | "CheckRestore"
+        | "ReplaceTopics"
+        | "CancelRestore"
         | "GetBucket"
         | "FlushBucket"
         | "TakeOverBucket"

@@ -67,7 +67,7 @@ impl Restored {
         let log = table.log(entry)?;
         let segments = log.segments();
         let sealed_end = segments.last().map_or(Offset(0), |active| active.base_offset);
-        if !catalog.is_restoring(&entry.name) {
+        if !catalog.is_staged(&entry.name, entry.id) {
             self.end.get_or_insert(sealed_end);
         }
         let before = self.end.unwrap_or(sealed_end).min(log.pass_limit());

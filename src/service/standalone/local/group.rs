@@ -68,6 +68,13 @@ impl GroupWriter {
     }
 
     pub(super) fn write(&self, slot: &Arc<Slot>, mut jobs: Vec<Job>, buffer: &mut WriteBuffer) {
+        let _writing = match slot.gate.enter(&slot.name) {
+            Ok(writing) => writing,
+            Err(rejection) => {
+                let results = vec![Err(rejection.into()); jobs.len()];
+                return self.send((jobs, results, Meter::default()));
+            }
+        };
         let commit = AppendSpan::commit(jobs.iter_mut().map(|job| &mut job.ticket.span));
         let mut unanswered = Some((jobs, commit));
         let opened = slot.with_log(|log| {

@@ -5,6 +5,7 @@
 //! A tailing reader waits on that state alone, so it keeps no file open.
 
 mod deletion;
+mod gate;
 mod removal;
 pub(in crate::service) mod transactions;
 
@@ -15,6 +16,7 @@ use std::sync::atomic::AtomicBool;
 
 use tokio::sync::watch;
 
+use self::gate::Gate;
 use crate::locks::Mutex;
 use crate::log::handles::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::handles::producers::{LogProducers, ProducerBudget};
@@ -76,6 +78,7 @@ pub(in crate::service) struct Slot {
     pub(in crate::service) requires_keys: AtomicBool,
     /// Whether the log has to be opened once before its offsets may be shown.
     pub(in crate::service) needs_recovery: AtomicBool,
+    pub(in crate::service) gate: Gate,
     pub(super) owner: Option<Arc<dyn SlotOwner>>,
     files: LogFiles,
     pub(super) producers: LogProducers,
@@ -154,6 +157,7 @@ impl Slot {
             meter,
             requires_keys: AtomicBool::new(false),
             needs_recovery: AtomicBool::new(false),
+            gate: Gate::default(),
             owner,
             files: LogFiles::new(id, Files::Closed(segments)),
             producers: LogProducers::new(producer_budget),

@@ -1,6 +1,7 @@
 //! The backend of a standalone server, which commits directly to the files of its directory.
 
 mod restore;
+mod swap;
 mod transactions;
 
 use std::sync::Arc;

@@ -181,7 +181,7 @@ impl Slots {
     }
 
     /// Makes slots and directories agree with committed changes, and returns the first error.
-    fn finish(&self, changes: &[Change]) -> Result<(), LogError> {
+    pub(super) fn finish(&self, changes: &[Change]) -> Result<(), LogError> {
         let mut result = Ok(());
         for change in changes {
             match change {

@@ -5,6 +5,7 @@ mod producers;
 #[path = "../../../../tests/support/restore_source.rs"]
 mod restore_source;
 mod restores;
+mod swaps;
 mod transaction_disks;
 mod transaction_upkeep;
 mod transactions;

@@ -2,14 +2,14 @@
 
 use bytesize::ByteSize;
 
-use crate::log::copies::restore::{Chunk, ChunkHead, RestoreStep, RestoredLog};
-use crate::log::{CatalogError, LogId, LogName, Offset};
+use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
+use crate::log::{CatalogError, LogId, LogName, Offset, Successor};
 use crate::wire::v1;
 
 impl v1::RestoreRequest {
     pub(crate) fn of(logs: &[RestoredLog]) -> v1::RestoreRequest {
         let message = |log: &RestoredLog| v1::RestoredLog {
-            entry: log.encode_entry().into(),
+            entry: RestoredLog::encode_entry(&log.entry).into(),
             start_offset: log.offsets.start.0,
             end_offset: log.offsets.end.0,
             counted_bytes: log.count,
@@ -31,6 +31,74 @@ impl v1::RestoreRequest {
         }
         RestoredLog::validate_all(&logs)?;
         Ok(logs)
+    }
+}
+
+impl v1::ReplaceTopicsRequest {
+    pub(crate) fn of(swap: &Swap) -> v1::ReplaceTopicsRequest {
+        let restored = v1::RestoreRequest::of(&swap.restored()).logs;
+        let logs =
+            restored.into_iter().zip(&swap.successors).map(|(log, successor)| v1::ReplacingLog {
+                log: Some(log),
+                first_live_offset: successor.first_live.0,
+                keeps_offsets: successor.keeps_offsets,
+            });
+        let live = swap.live.iter().map(|log| v1::ReplacedLog {
+            entry: RestoredLog::encode_entry(&log.entry).into(),
+            end_offset: log.end.0,
+            last_tag: log.last_tag,
+        });
+        v1::ReplaceTopicsRequest {
+            logs: logs.collect(),
+            live: live.collect(),
+            may_pause: swap.may_pause,
+        }
+    }
+
+    /// Decodes and validates the logs.
+    pub(crate) fn parse(&self) -> Result<Swap, CatalogError> {
+        let logs = self.logs.iter().map(|it| it.log.clone().unwrap_or_default()).collect();
+        let restored = v1::RestoreRequest { logs, accept_loss: false }.parse()?;
+        let successors = restored.into_iter().zip(&self.logs).map(|(log, message)| Successor {
+            entry: log.entry,
+            offsets: log.offsets,
+            first_live: Offset(message.first_live_offset),
+            keeps_offsets: message.keeps_offsets,
+        });
+        let mut live = Vec::new();
+        for log in &self.live {
+            live.push(CopiedLog {
+                entry: RestoredLog::decode_entry(&log.entry)?,
+                end: Offset(log.end_offset),
+                last_tag: log.last_tag,
+            });
+        }
+        Ok(Swap { successors: successors.collect(), live, may_pause: self.may_pause })
+    }
+}
+
+impl v1::CancelRestoreRequest {
+    pub(crate) fn of(topics: &[(LogName, Option<LogId>)]) -> v1::CancelRestoreRequest {
+        let message = |(topic, id): &(LogName, Option<LogId>)| v1::CancelledRestore {
+            topic: topic.to_string(),
+            log_id: id.map(|id| id.to_string()).unwrap_or_default(),
+        };
+        v1::CancelRestoreRequest { topics: topics.iter().map(message).collect() }
+    }
+
+    pub(crate) fn parse(&self) -> Result<Vec<(LogName, Option<LogId>)>, CatalogError> {
+        let mut topics = Vec::new();
+        for v1::CancelledRestore { topic, log_id } in &self.topics {
+            let id = LogId::parse(log_id);
+            if id.is_none() && !log_id.is_empty() {
+                return Err(CatalogError::bad_restore("the id of a log can't be read"));
+            }
+            topics.push((LogName::parse_topic(topic)?, id));
+        }
+        if topics.is_empty() {
+            return Err(CatalogError::bad_restore("it names no topic"));
+        }
+        Ok(topics)
     }
 }
 

@@ -1,9 +1,9 @@
 //! The flags and help of `topics restore`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args};
+use clap::{ArgGroup, ArgMatches, Args};
 
 use crate::cli::commands::restore::source::parse_id;
 use crate::cli::parsing::server_args::ServerArgs;
@@ -14,31 +14,46 @@ use crate::records::partitioner::Partitioner;
 
 const DETAILS: &str = "\
 The topics appear together, with their offsets, timestamps, settings, cursors and groups' offsets.
-Until then they are hidden, and the server's other topics go on. Their names have to be free, and
-their consumers stopped. If the command is interrupted, run it again, or cancel the restore with
-`proglog topics delete`. Transactions that are open in the directory count as aborted.
+Until then they are hidden, and the server's other topics go on. If the command is interrupted, run
+it again, or run it with --cancel. Transactions that are open in the directory count as aborted.
+
+Without --replace, the topics' names have to be free, and their consumers stopped. With it, a live
+topic is swapped for one that has both the backup's records and its own, while its clients run. Its
+appends pause for a moment, and its groups go back to the backup's offsets.
 
 With --output json, each entry of `topics` has `name`, `partitions`, `records`, `newer_records`,
 `undecided_records`, `lost_offsets`, `groups` and `logs`. `deleted_records` has the offsets that the
 backup hides, `revived_records` those that come back although its source had removed them, and
 `left_out` those that retention would remove at once. A dry run lists the `existing_topics`.
+With --replace, `newer_records` are those of the live topic, each topic has `keeps_offsets` and
+`cursors`, too, and `unchanged_topics` names those that lack none of the backup's records.
 
 Examples:
-  proglog topics restore orders --from /backup/proglog --dry-run --server log-a:8400
+  proglog topics restore orders --from /backup/proglog --replace --dry-run --server log-a:8400
+  proglog topics restore orders --from /backup/proglog --replace --server log-a:8400
   proglog topics restore orders payments --from /backup/proglog --server log-a:8400
   proglog topics restore orders --as orders-old --from /backup/proglog --server log-a:8400";
 
 /// Bring topics from a backup into a running server or cluster
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
+#[command(group = ArgGroup::new("newer_records").args(["replace", "append_from"]))]
 pub(crate) struct RestoreArgs {
     /// The names of the topics in the backup
     #[arg(value_name = "NAME", required = true, value_parser = LogName::parse_topic)]
     pub(super) topics: Vec<LogName>,
 
     /// The directory of a backup, or of a stopped standalone server
-    #[arg(long, value_name = "DIR")]
-    pub(super) from: PathBuf,
+    #[arg(long, value_name = "DIR", required_unless_present = "cancel")]
+    from: Option<PathBuf>,
+
+    /// Replace the topics if they exist, and keep all their records; their clients may go on
+    #[arg(long, conflicts_with = "new_name")]
+    pub(super) replace: bool,
+
+    /// Drop what an interrupted restore of the topics has left on the server; a live topic stays as it is
+    #[arg(long, conflicts_with_all = ["from", "replace", "dry_run", "append_from", "new_name"])]
+    pub(super) cancel: bool,
 
     /// Make every check and read every record, but change nothing; the topics may still exist
     #[arg(long)]
@@ -50,12 +65,12 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "DIR")]
     pub(super) append_from: Option<PathBuf>,
 
-    /// With --append-from: how a key chooses its partition [default: murmur2, but fail if the keys fit only another]
+    /// With --replace or --append-from: how a key chooses its partition [default: murmur2, but fail if the keys fit only another]
     #[arg(long, env = "PROGLOG_PARTITIONER", value_enum)]
     pub(super) partitioner: Option<Partitioner>,
 
-    /// With --append-from: keep each record in its partition, for producers that name the partitions themselves
-    #[arg(long, requires = "append_from")]
+    /// With --replace or --append-from: keep each record in its partition, for producers that name their partitions
+    #[arg(long, requires = "newer_records")]
     pub(super) keep_partitions: bool,
 
     /// Give the topic this name on the server; its groups' offsets and its holds come along
@@ -99,6 +114,11 @@ pub(crate) struct RestoreArgs {
 }
 
 impl RestoreArgs {
+    /// The backup's directory. Only `--cancel` goes without one.
+    pub(super) fn backup_dir(&self) -> &Path {
+        self.from.as_deref().unwrap_or(Path::new(""))
+    }
+
     pub(super) fn alterations(&self) -> Alterations {
         let mut settings = SettingsChange::default();
         settings[SettingKey::RetainAge] = self.retain_age.map(|setting| setting.0);

@@ -8,7 +8,7 @@ use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
-use crate::log::{CatalogError, CatalogReader, LogError, LogName};
+use crate::log::{CatalogReader, LogError, LogName, Successor};
 use crate::records::partitioner::{KeyCheck, Router};
 
 /// The directory with the newer records.
@@ -19,6 +19,11 @@ pub(super) struct Newer {
 
 pub(super) struct NewerTopic {
     pub(super) logs: Vec<SourceLog>,
+    pub(super) placement: Placement,
+}
+
+/// Where the records of a newer topic go.
+pub(super) struct Placement {
     /// Describes the restored topic, under the name that it has in the backup.
     pub(super) router: Router,
     keeps_partitions: bool,
@@ -54,13 +59,8 @@ impl Newer {
                 let hint = "choose the older copy with --id, or leave out --append-from";
                 return Err(Failure::usage(message).hint(hint));
             }
-            let router = Router::new(name, old.len(), args.partitioner.unwrap_or_default())
-                .map_err(LogError::from)?;
-            let keeps_partitions = args.keep_partitions || logs.len() == old.len();
-            if !keeps_partitions && args.partitioner.is_none() {
-                check_partitioner(&router, backup, &old)?;
-            }
-            topics.push(NewerTopic { logs, router, keeps_partitions });
+            let placement = Placement::choose(args, backup, &old, logs.len())?;
+            topics.push(NewerTopic { logs, placement });
         }
         Ok(Some(Newer { dir, topics }))
     }
@@ -71,22 +71,67 @@ impl Newer {
 }
 
 impl NewerTopic {
-    /// Lets the newer records count towards the size limits of the restored logs. Keys are taken to spread evenly.
     pub(super) fn add_counts(&self, restored: &mut [SourceLog]) {
-        let total = self.logs.iter().map(|log| log.restored.count).sum::<u64>();
-        let share = total.div_ceil(self.router.n_partitions.into());
+        let counts = Vec::from_iter(self.logs.iter().map(|log| log.restored.count));
+        self.placement.add_counts(&counts, restored);
+    }
+
+    /// Adds the newer topic's cursors. A group that only it has could otherwise start behind the newer records.
+    pub(super) fn add_cursors(&self, restored: &mut [SourceLog]) {
+        let topic = &self.placement.router.topic;
+        let mut logs = Vec::from_iter(restored.iter_mut().filter(|log| is_of(topic, log)));
+        let successors = Vec::from_iter(logs.iter().map(|log| Successor {
+            entry: log.restored.entry.clone(),
+            offsets: log.restored.offsets.clone(),
+            first_live: log.restored.offsets.end,
+            keeps_offsets: false,
+        }));
+        let newer = Vec::from_iter(self.logs.iter().map(|log| &log.entry));
+        for (log, entry) in logs.iter_mut().zip(Successor::merge_cursors(&successors, &newer, &[]))
+        {
+            log.restored.entry = entry;
+        }
+    }
+}
+
+impl Placement {
+    /// The placement of the records of `n_newer` partitions behind those of the `old` logs, which are one topic's.
+    pub(super) fn choose(
+        args: &RestoreArgs,
+        backup: &SourceDir,
+        old: &[&SourceLog],
+        n_newer: usize,
+    ) -> Result<Placement, Failure> {
+        let topic = old[0].entry.name.topic_name();
+        let router = Router::new(&topic, old.len(), args.partitioner.unwrap_or_default())
+            .map_err(LogError::from)?;
+        let keeps_partitions = args.keep_partitions || n_newer == old.len() || n_newer == 0;
+        if !keeps_partitions && args.partitioner.is_none() {
+            check_partitioner(&router, backup, old)?;
+        }
+        Ok(Placement { router, keeps_partitions })
+    }
+
+    /// Lets the newer partitions count towards the size limits of the restored logs. Keys are taken to spread evenly.
+    pub(super) fn add_counts(&self, counts: &[u64], restored: &mut [SourceLog]) {
+        let share = counts.iter().sum::<u64>().div_ceil(self.router.n_partitions.into());
         let logs = restored.iter_mut().filter(|log| is_of(&self.router.topic, log));
         for (partition, log) in logs.enumerate() {
-            let kept = self.logs.get(partition).map_or(0, |newer| newer.restored.count);
+            let kept = counts.get(partition).copied().unwrap_or(0);
             log.restored.count += if self.keeps_partitions { kept } else { share };
         }
     }
 
     /// The restored partition for a record with this key, which the newer topic has in `partition`.
-    pub(super) fn place(&self, partition: u32, key: Option<&[u8]>) -> Result<u32, CatalogError> {
+    pub(super) fn place(&self, partition: u32, key: Option<&[u8]>) -> Result<u32, Failure> {
         let Router { n_partitions, partitioner, .. } = self.router;
         match key {
-            _ if self.keeps_partitions => self.router.check_exists(partition).map(|()| partition),
+            _ if self.keeps_partitions => {
+                let checked = self.router.check_exists(partition).map_err(LogError::from);
+                checked
+                    .map_err(|error| Failure::from(error).hint("leave out --keep-partitions"))?;
+                Ok(partition)
+            }
             Some(key) => Ok(partitioner.partition_of(key, n_partitions)),
             None => Ok(partition % n_partitions),
         }

@@ -5,8 +5,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::RestoreArgs;
-use super::directory::{SourceDir, restored};
-use super::hints::explain_server;
+use super::directory::SourceDir;
+use super::hints::{explain_existing, explain_server};
+use crate::cli::commands::restore::removed::Removed;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::log::copies::restore::RestoredLog;
@@ -39,20 +40,20 @@ impl<'a> Plan<'a> {
     /// Asks the server whether it would take these logs.
     pub(super) fn check(
         server: &'a BlockingClient,
-        sources: &[SourceLog],
+        logs: &[RestoredLog],
         args: &'a RestoreArgs,
     ) -> Result<Plan<'a>, Failure> {
         let mut plan = Plan { server, args, checked: None, loses_records: false };
-        let logs = restored(sources);
-        let check = |accepts_loss| server.call(server.client.check_restore(&logs, accepts_loss));
+        let check = |accepts_loss| server.call(server.client.check_restore(logs, accepts_loss));
+        let needs_check = args.dry_run || logs.iter().any(|log| log.entry.is_replacement);
         plan.checked = match plan.with_consent(check) {
-            Err(failure) if failure.code == UPGRADE_NEEDED && !args.dry_run => None,
+            Err(failure) if failure.code == UPGRADE_NEEDED && !needs_check => None,
             checked => Some(checked?),
         };
         match plan.existing_topics().first() {
             Some(name) if !args.dry_run => {
                 let exists = LogError::from(CatalogError::TopicExists { name: name.clone() });
-                Err(explain_server(exists.into()))
+                Err(explain_existing(exists.into(), args))
             }
             _ => Ok(plan),
         }
@@ -60,6 +61,16 @@ impl<'a> Plan<'a> {
 
     pub(super) fn existing_topics(&self) -> &[String] {
         self.checked.as_ref().map(|checked| &checked.existing_topics[..]).unwrap_or_default()
+    }
+
+    /// Whether retention is going to remove restored records at once.
+    pub(super) const fn loses_records(&self) -> bool {
+        self.loses_records
+    }
+
+    /// The server's own size limit, as far as it has told.
+    pub(super) fn server_limit(&self) -> Option<u64> {
+        self.checked.as_ref()?.retain_bytes
     }
 
     /// What a dry run has to know of the server. `None` in a real run.
@@ -70,9 +81,10 @@ impl<'a> Plan<'a> {
     /// Stages the logs, and gives them their new ids. Returns the server's own size limit.
     pub(super) fn begin(&mut self, logs: &mut [RestoredLog]) -> Result<Option<u64>, Failure> {
         let server = self.server;
-        self.with_consent(|accepts_loss| {
+        let begun = self.with_consent(|accepts_loss| {
             server.call(server.client.begin_restore(&mut *logs, accepts_loss))
-        })
+        });
+        begun.map_err(|failure| explain_existing(failure, self.args))
     }
 
     /// Makes a call that fails for records beyond the server's retention, unless it accepts their loss.
@@ -130,12 +142,29 @@ impl<'a> Plan<'a> {
         Ok(left_out)
     }
 
-    /// Fails unless the logs and the newer records fit on every disk, in place of the topics that have their names.
-    pub(super) fn check_room(
+    /// The records that the restore brings back although the backup's source had removed them.
+    pub(super) fn find_removed(
         &self,
+        backup: &SourceDir,
         sources: &[SourceLog],
-        newer_bytes: u64,
-    ) -> Result<(), Failure> {
+    ) -> Result<Vec<Removed>, Failure> {
+        let starts = backup.read(|dir| dir.source_starts())?;
+        let dir = backup.read(Ok)?;
+        let find = |log: &SourceLog| {
+            let removed =
+                Removed::among(&log.entry.name, log.offsets(), starts.get(&log.entry.id)?)?;
+            let mut limits = log.restored.entry.settings;
+            let retention = self.retention_of(&limits);
+            limits.retain_age = retention.max_age;
+            limits.retain_bytes = retention.max_bytes;
+            Some(removed.under(limits, dir, &log.entry))
+        };
+        Ok(sources.iter().filter_map(find).collect())
+    }
+
+    /// Fails unless the logs, which take `n_bytes`, fit on every disk. Topics that have their names don't count, unless
+    /// the logs are their replacements.
+    pub(super) fn check_room(&self, logs: &[RestoredLog], n_bytes: u64) -> Result<(), Failure> {
         let Some(checked) = &self.checked else { return Ok(()) };
         let mut unchecked = self.server.call(self.server.client.node_names()).unwrap_or_default();
         unchecked.retain(|name| checked.disks.iter().all(|disk| disk.node != *name));
@@ -144,13 +173,11 @@ impl<'a> Plan<'a> {
                 "{nodes}: no recent report of the disk, so the restore may not fit there"
             );
         }
-        let n_bytes = newer_bytes + sources.iter().map(|log| log.stored_bytes).sum::<u64>();
         let deadline = Instant::now() + ROOM_WAIT;
         let mut fits = check_disks(checked, n_bytes);
         while fits.is_err() && !self.args.dry_run && Instant::now() < deadline {
             thread::sleep(ROOM_PAUSE);
-            let checked =
-                self.server.call(self.server.client.check_restore(&restored(sources), true));
+            let checked = self.server.call(self.server.client.check_restore(logs, true));
             fits = check_disks(&checked.map_err(explain_server)?, n_bytes);
         }
         fits.map_err(|error| {

@@ -35,22 +35,11 @@ impl Report<'_> {
         context: &Context,
         out: &mut impl Write,
     ) -> io::Result<()> {
-        self.warn_of_left_out();
         let topics =
             Vec::from_iter(self.logs.chunk_by(|one, next| topic_of(one) == topic_of(next)));
         let (sentences, documents): (Vec<_>, Vec<_>) =
             topics.iter().map(|logs| describe_topic(logs)).unzip();
-        let left_out = self.left_out.iter().map(|(log, offsets)| {
-            json!({"log": log.as_str(), "first_offset": offsets.start.0, "end_offset": offsets.end.0})
-        });
-        let document = json!({
-            "topics": documents,
-            "deleted_records": Vec::from_iter(self.deleted.iter().map(Deleted::to_json)),
-            "revived_records": Vec::from_iter(self.removed.iter().map(Removed::to_json)),
-            "left_out": Vec::from_iter(left_out),
-            "dry_run": self.is_dry_run,
-            "existing_topics": self.existing_topics,
-        });
+        let document = self.document(&documents);
         let verb = if self.is_dry_run { "would restore" } else { "restored" };
         let sentence = format!("{verb} {}", sentences.join("; "));
         place.print_result(out, context.output, &sentence, &document)?;
@@ -58,9 +47,27 @@ impl Report<'_> {
             topics.iter().try_for_each(|logs| print_settings(logs, context, out))?;
         }
         if let Some(topics) = named("topic", self.existing_topics) {
-            context.note(&format!("{topics}: the name is taken, so the real run needs it deleted"));
+            context.note(&format!(
+                "{topics}: the name is taken, so the real run needs --replace, or the topic deleted"
+            ));
         }
         Ok(())
+    }
+
+    /// The result as JSON, with these descriptions of its topics. Also warns of the records that are left out.
+    pub(super) fn document(&self, topics: &[Value]) -> Value {
+        self.warn_of_left_out();
+        let left_out = self.left_out.iter().map(|(log, offsets)| {
+            json!({"log": log.as_str(), "first_offset": offsets.start.0, "end_offset": offsets.end.0})
+        });
+        json!({
+            "topics": topics,
+            "deleted_records": Vec::from_iter(self.deleted.iter().map(Deleted::to_json)),
+            "revived_records": Vec::from_iter(self.removed.iter().map(Removed::to_json)),
+            "left_out": Vec::from_iter(left_out),
+            "dry_run": self.is_dry_run,
+            "existing_topics": self.existing_topics,
+        })
     }
 
     fn warn_of_left_out(&self) {
@@ -81,7 +88,11 @@ fn topic_of(sent: &Sent) -> &str {
 }
 
 /// Prints a line for each run of partitions that have the same settings.
-fn print_settings(logs: &[Sent], context: &Context, out: &mut impl Write) -> io::Result<()> {
+pub(super) fn print_settings(
+    logs: &[Sent],
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<()> {
     let name = topic_of(&logs[0]);
     for same in logs.chunk_by(|one, next| one.log.entry.settings == next.log.entry.settings) {
         let entry = &same[0].log.entry;
@@ -104,7 +115,7 @@ fn print_settings(logs: &[Sent], context: &Context, out: &mut impl Write) -> io:
 }
 
 /// Also warns of the records that the topic lacks.
-fn describe_topic(logs: &[Sent]) -> (String, Value) {
+pub(super) fn describe_topic(logs: &[Sent]) -> (String, Value) {
     let name = topic_of(&logs[0]);
     let sum = |number: fn(&Sent) -> u64| logs.iter().map(number).sum::<u64>();
     let n_records = sum(|sent| sent.tally.n_records);

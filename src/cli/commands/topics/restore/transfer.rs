@@ -1,17 +1,20 @@
 //! Sends the records of a restore, and publishes its topics. A dry run verifies them as the server would instead.
 
-use futures_util::future::join;
+use std::ops::Range;
 
-use super::directory::{SourceDir, restored};
-use super::hints::{explain_server, explain_unfinished, stays_hidden};
+use futures_util::future::join;
+use indicatif::ProgressBar;
+
+use super::directory::SourceDir;
+use super::hints::{explain_server, explain_unfinished};
 use super::newer::{Newer, NewerTopic, is_of};
 use super::plan::Plan;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::system::blocking_client::BlockingClient;
-use crate::log::copies::restore::newer::{self, Tail};
-use crate::log::copies::restore::source::{ChunkReader, SourceLog, Tally};
+use crate::log::copies::restore::newer::{self, Place, Read, Tail};
+use crate::log::copies::restore::source::{SourceLog, Tally};
 use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
 use crate::log::node::replica::Extent;
 use crate::log::{LogError, Offset};
@@ -22,7 +25,7 @@ use crate::wire::v1::RestoreChunk;
 pub(super) struct Sent {
     pub(super) log: RestoredLog,
     pub(super) tally: Tally,
-    /// The number of its records that come from `--append-from`.
+    /// The number of its records that come from `--append-from`, or from the live topic.
     pub(super) n_newer: u64,
     /// In a dry run: how far the server's log would be.
     extent: Extent,
@@ -30,36 +33,23 @@ pub(super) struct Sent {
 
 /// Where the chunks go.
 #[derive(Clone, Copy)]
-enum Destination<'a> {
+pub(super) enum Destination<'a> {
     Server(&'a BlockingClient),
     DryRun { max_record_bytes: u64 },
 }
 
 /// A run that has begun.
 pub(super) struct Transfer<'a> {
-    destination: Destination<'a>,
-    server_limit: Option<u64>,
-    logs: Vec<Sent>,
-}
-
-/// Why the newer records weren't appended.
-enum AppendError {
-    Read(LogError),
-    Delivery(Failure),
-}
-
-impl From<LogError> for AppendError {
-    fn from(error: LogError) -> AppendError {
-        AppendError::Read(error)
-    }
+    pub(super) destination: Destination<'a>,
+    pub(super) server_limit: Option<u64>,
+    pub(super) logs: Vec<Sent>,
 }
 
 impl<'a> Transfer<'a> {
     pub(super) fn begin(
         plan: &mut Plan<'a>,
-        sources: &[SourceLog],
+        mut logs: Vec<RestoredLog>,
     ) -> Result<Transfer<'a>, Failure> {
-        let mut logs = restored(sources);
         let (destination, server_limit) = match plan.of_dry_run() {
             Some(checked) => {
                 let max_record_bytes = checked.max_record_bytes;
@@ -80,57 +70,72 @@ impl<'a> Transfer<'a> {
         newer: Option<&Newer>,
         context: &Context,
     ) -> Result<Vec<Sent>, Failure> {
+        let delivered = self.deliver_all(backup, sources, newer, context);
+        if let Destination::Server(server) = self.destination {
+            delivered.map_err(explain_unfinished)?;
+            let logs = Vec::from_iter(self.logs.iter().map(|sent| sent.log.clone()));
+            let unknown = "`proglog topics list` shows whether the topics are restored";
+            let published =
+                server.call(server.client.publish_restore(&logs)).map_err(explain_server);
+            published.map_err(|failure| explain_unfinished(failure).warn_if_unknown(unknown))?;
+        } else {
+            delivered?;
+        }
+        Ok(self.logs)
+    }
+
+    fn deliver_all(
+        &mut self,
+        backup: &SourceDir,
+        sources: &[SourceLog],
+        newer: Option<&Newer>,
+        context: &Context,
+    ) -> Result<(), Failure> {
         let destination = self.destination;
-        let n_before =
-            |log: &SourceLog, offset: Offset| offset.min(log.end).since(log.restored.offsets.start);
-        let verb = match destination {
-            Destination::Server(_) => "restoring",
-            Destination::DryRun { .. } => "checking",
-        };
-        let n_offsets = sources.iter().map(|log| n_before(log, log.end)).sum();
-        let bar = progress::of_records(context, verb, n_offsets);
+        let n_offsets = sources.iter().map(|log| log.end.since(log.offsets().start)).sum();
+        let bar = destination.progress(context, n_offsets);
         for (source, sent) in sources.iter().zip(&mut self.logs) {
-            let n_done = bar.position();
-            let show = |offset| bar.set_position(n_done + n_before(source, offset));
-            let reader = backup.read(|dir| source.open(dir, self.server_limit));
-            let mut reader = reader.map_err(|failure| destination.explain_read(failure))?;
-            destination.deliver_all(backup, &mut reader, sent, &show)?;
-            sent.tally = reader.tally;
+            destination.deliver_log(backup, source, self.server_limit, sent, &bar)?;
         }
         if let Some(Newer { dir, topics }) = newer {
             for topic in topics {
                 let logs = sources.iter().zip(&mut self.logs);
-                let logs = logs.filter(|(source, _)| is_of(&topic.router.topic, source));
+                let logs = logs.filter(|(source, _)| is_of(&topic.placement.router.topic, source));
                 destination.append_newer(dir, topic, logs.map(|(_, sent)| sent).collect())?;
             }
         }
         bar.finish_and_clear();
-        if let Destination::Server(server) = destination {
-            let logs = Vec::from_iter(self.logs.iter().map(|sent| sent.log.clone()));
-            let unknown = "`proglog topics list` shows whether the topics are restored";
-            let published = server.call(server.client.publish_restore(&logs));
-            published.map_err(|failure| explain_unfinished(failure).warn_if_unknown(unknown))?;
-        }
-        Ok(self.logs)
+        Ok(())
     }
 }
 
 impl Destination<'_> {
+    pub(super) fn progress(self, context: &Context, n_offsets: u64) -> ProgressBar {
+        let verb = match self {
+            Destination::Server(_) => "restoring",
+            Destination::DryRun { .. } => "checking",
+        };
+        progress::of_records(context, verb, n_offsets)
+    }
+
     /// Delivers all chunks of a log. While one is in flight, the next one is read.
-    fn deliver_all(
+    pub(super) fn deliver_log(
         self,
         backup: &SourceDir,
-        reader: &mut ChunkReader<'_>,
+        source: &SourceLog,
+        server_limit: Option<u64>,
         sent: &mut Sent,
-        show: &dyn Fn(Offset),
+        bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let failed = |error: LogError| self.explain_read(backup.explain(error.into()));
+        let mut reader = backup.read(|dir| source.open(dir, server_limit))?;
+        let n_done = bar.position();
         let mut next = reader.chunk_at(Offset(0));
-        while let Some((head, frames)) = next.map_err(failed)? {
+        while let Some((head, frames)) = next.map_err(|error| backup.explain(error.into()))? {
             let (end, ahead) = self.deliver(sent, head, frames, || reader.chunk_at(head.end))?;
-            show(end);
+            bar.set_position(n_done + end.min(source.end).since(source.offsets().start));
             next = if end == head.end { ahead } else { reader.chunk_at(end) };
         }
+        sent.tally = reader.tally;
         Ok(())
     }
 
@@ -147,7 +152,7 @@ impl Destination<'_> {
                 let chunk = RestoreChunk::of(&sent.log.entry.name, sent.log.entry.id, head, frames);
                 let sending = server.client.append_to_restore(&chunk);
                 let (end, result) = server.block_on(join(sending, async { meanwhile() }));
-                Ok((end.map_err(|error| explain_unfinished(Failure::from(&error)))?, result))
+                Ok((end.map_err(|error| explain_server(Failure::from(&error)))?, result))
             }
             Destination::DryRun { max_record_bytes } => {
                 let chunk = Chunk::new(head, frames).map_err(LogError::from)?;
@@ -158,60 +163,67 @@ impl Destination<'_> {
         }
     }
 
-    /// Appends the records of a newer topic to the `logs` of the restored one.
+    /// Delivers a chunk whose predecessors can't be made again, and moves the log's end behind it.
+    pub(super) fn deliver_next(
+        self,
+        sent: &mut Sent,
+        head: ChunkHead,
+        frames: Vec<u8>,
+    ) -> Result<(), Failure> {
+        let (end, ()) = self.deliver(sent, head, frames, || ())?;
+        if end != head.end {
+            // A standalone server has crashed, and lost the records that it hadn't synced.
+            let lost = LogError::OffsetMismatch { expected: head.start, next: end };
+            return Err(Failure { hint: None, ..Failure::from(lost) });
+        }
+        sent.log.offsets.end = end;
+        Ok(())
+    }
+
+    /// Appends the records at these offsets of a newer topic's partitions to the `logs` of the restored one.
+    pub(super) fn append_behind(
+        self,
+        logs: &mut [&mut Sent],
+        offsets: &[Range<Offset>],
+        read: &mut Read<'_, Failure>,
+        place: &mut Place<'_, Failure>,
+    ) -> Result<(), Failure> {
+        let tails = logs.iter().map(|sent| Tail::new(sent.log.offsets.end, sent.tally.newest_us));
+        let mut tails = Vec::from_iter(tails);
+        newer::append(offsets, &mut tails, read, place, &mut |number, head, frames| {
+            let sent = &mut *logs[number];
+            sent.n_newer += head.end.since(head.start);
+            sent.tally.n_records += head.end.since(head.start);
+            self.deliver_next(sent, head, frames)
+        })?;
+        for (sent, tail) in logs.iter_mut().zip(tails) {
+            sent.tally.newest_us = tail.newest_us();
+        }
+        Ok(())
+    }
+
+    /// Appends the records of `--append-from` to the `logs` of the restored topic.
     fn append_newer(
         self,
         dir: &SourceDir,
         topic: &NewerTopic,
         mut logs: Vec<&mut Sent>,
     ) -> Result<(), Failure> {
-        let readers = dir.read(|dir| {
+        let mut readers = dir.read(|dir| {
             topic.logs.iter().map(|log| log.open(dir, None)).collect::<Result<Vec<_>, _>>()
-        });
-        let mut readers = readers.map_err(|failure| self.explain_read(failure))?;
-        let tails = logs.iter().map(|sent| Tail::new(sent.log.offsets.end, sent.tally.newest_us));
-        let mut tails = Vec::from_iter(tails);
-        let mut deliver = |number: usize,
-                           head: ChunkHead,
-                           frames: Vec<u8>|
-         -> Result<(), AppendError> {
-            let delivered = self.deliver(&mut *logs[number], head, frames, || ());
-            let (end, ()) = delivered.map_err(AppendError::Delivery)?;
-            if end == head.end {
-                return Ok(());
-            }
-            // A standalone server has crashed, and lost the records that it hadn't synced.
-            let lost = LogError::OffsetMismatch { expected: head.start, next: end };
-            Err(AppendError::Delivery(stays_hidden(Failure { hint: None, ..Failure::from(lost) })))
-        };
-        let appended = newer::append(
-            &mut readers,
-            &mut tails,
-            &|partition, key| topic.place(partition, key),
-            &mut deliver,
-        );
-        appended.map_err(|error| match error {
-            AppendError::Read(error) => self.explain_read(dir.explain(error.into())),
-            AppendError::Delivery(failure) => failure,
         })?;
-        for (sent, tail) in logs.iter_mut().zip(tails) {
-            sent.n_newer = tail.end().since(sent.log.offsets.end);
-            sent.tally.n_records += sent.n_newer;
-            sent.log.offsets.end = tail.end();
-        }
+        self.append_behind(
+            &mut logs,
+            &Vec::from_iter(topic.logs.iter().map(SourceLog::offsets)),
+            &mut |number, range| readers[number].read(range).map_err(|it| dir.explain(it.into())),
+            &mut |partition, record| topic.placement.place(partition, record.key),
+        )?;
         logs[0].tally.n_undecided += readers.iter().map(|it| it.tally.n_undecided).sum::<u64>();
         let n_lost = readers.iter().map(|it| it.tally.n_lost).sum::<u64>();
         if n_lost > 0 {
             let lost = counted(n_lost, "offset");
-            tracing::warn!("{}: --append-from marks {lost} as lost", topic.router.topic);
+            tracing::warn!("{}: --append-from marks {lost} as lost", topic.placement.router.topic);
         }
         Ok(())
-    }
-
-    fn explain_read(self, failure: Failure) -> Failure {
-        match self {
-            Destination::Server(_) => stays_hidden(failure),
-            Destination::DryRun { .. } => failure,
-        }
     }
 }

@@ -192,7 +192,7 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
         Command::SetCursor(cursor) => log.cursor = Some(cursor.offset.0),
         Command::DeleteCursor(_) => log.cursor = None,
         Command::SetGroup(_, state) => log.group = state.as_deref().map(Vec::from),
-        Command::Stage(_) | Command::Publish(_) | Command::AppendPack(..) => {
+        Command::Stage(_) | Command::Publish(_) | Command::Replace(_) | Command::AppendPack(..) => {
             unreachable!("these histories restore no topic")
         }
     }

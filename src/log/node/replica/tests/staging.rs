@@ -61,3 +61,39 @@ fn staged_logs_are_written_and_read_as_ever() {
     assert_golden("round-with-staged-log", &bytes);
     assert_eq!(Round::decode(&bytes).unwrap(), round);
 }
+
+#[test]
+fn replacements_are_written_and_read_as_ever() {
+    let name = LogName::new("t").unwrap();
+    let log = |id| LogEntry::new(name.clone(), LogId(id), LogSettings::default());
+    let stage = |id| {
+        let mut staged = log(id);
+        staged.is_replacement = true;
+        Edit::Stage(Box::new(staged))
+    };
+    let mut catalog = Catalog::default();
+    catalog.put(Edit::Create(name.clone(), LogId(1), LogSettings::default()));
+    catalog.put(stage(2));
+    let mut checkpoint = Checkpoint {
+        catalog: Arc::new(catalog.clone()),
+        ..Checkpoint::of_boundary(Boundary::default())
+    };
+    checkpoint.logs.extend([1, 2].map(|id| (LogId(id), StoredLog::empty_at(Offset(0)))));
+    assert_golden("checkpoint-with-replacement", &checkpoint.encode().unwrap());
+    assert_eq!(Checkpoint::decode(&checkpoint.encode().unwrap()), Some(checkpoint));
+
+    let edits = [Edit::Unstage(name.clone(), LogId(2)), stage(3), Edit::Replace(vec![log(3)])];
+    let file = [codec::encode(&catalog).unwrap(), tail::encode(&edits).unwrap()].concat();
+    let mut round = Round::default();
+    for edit in edits {
+        round.push_edit(&catalog, edit.clone()).unwrap();
+        catalog.put(edit);
+    }
+    assert_golden("catalog-with-replacement", &file);
+    assert_eq!(tail::replay(&file).unwrap().catalog, catalog);
+    assert_eq!(catalog.get(&name).unwrap().id, LogId(3));
+
+    let bytes = round.encode();
+    assert_golden("round-with-replacement", &bytes);
+    assert_eq!(Round::decode(&bytes).unwrap(), round);
+}

@@ -2,19 +2,19 @@
 //!
 //! Each step excludes all other changes of logs. So no chunk overlaps with its own retry, or arrives after publishing.
 
-use super::Direct;
+use super::{Direct, swap};
 use crate::log::copies::restore::{Chunk, RestoreStep, RestoredLog};
-use crate::log::{CatalogError, Log, LogError, LogId, LogName, StoredFeature};
+use crate::log::{CatalogError, Log, LogError, LogId, LogName};
 use crate::service::standalone::local_set::slots::Slots;
 use crate::service::{Backend, DiskLevel, DiskUse, ServiceError};
 use crate::wire::v1::RestoreDisk;
 
 impl Direct {
     pub(super) async fn take_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
-        if !self.may_store(StoredFeature::STAGED_LOGS) {
+        if !self.may_store(step.feature()) {
             return Err(LogError::UpgradeNeeded.into());
         }
-        if !matches!(step, RestoreStep::Publish(_)) {
+        if step.needs_space() {
             self.check_disk()?;
         }
         let level = self.storage.disk.borrow().clone();
@@ -26,6 +26,13 @@ impl Direct {
                 append(slots, &name, id, chunk)
             }
             RestoreStep::Publish(logs) => publish(slots, &logs),
+            RestoreStep::Swap(request) => {
+                finish_all(slots, &request.restored())?;
+                swap::swap(slots, &request)
+            }
+            RestoreStep::Cancel(topics) => {
+                slots.execute(&slots.directory.catalog()?.plan_cancellation(&topics))
+            }
         })
         .await
     }
@@ -57,6 +64,11 @@ fn append(slots: &Slots, name: &LogName, id: LogId, chunk: Chunk) -> Result<(), 
 }
 
 fn publish(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
+    finish_all(slots, logs)?;
+    slots.directory.commit(RestoredLog::change_to_publish(logs))
+}
+
+fn finish_all(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
     let catalog = slots.directory.catalog()?;
     if !catalog.has_published(&RestoredLog::entries(logs)) {
         for log in logs {
@@ -64,7 +76,7 @@ fn publish(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
             slot.changing(|files| finish(files, log))?;
         }
     }
-    slots.directory.commit(RestoredLog::change_to_publish(logs))
+    Ok(())
 }
 
 /// Makes a staged log durable, and removes the gap before its start.

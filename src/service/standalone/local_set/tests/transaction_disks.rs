@@ -20,16 +20,20 @@ use crate::text::time::now_us;
 /// The number of ways in which each power cut loses unsynced changes.
 const N_SEEDS: u64 = 12;
 
-/// Holds up the syncs of the catalog until it is dropped.
-struct Stall(Arc<(AtomicBool, AtomicBool)>);
+/// Holds up some calls of the disk until it is dropped.
+pub(super) struct Stall(Arc<(AtomicBool, AtomicBool)>);
 
 impl Stall {
-    fn of_catalog(server: &Server) -> Stall {
+    pub(super) fn of_catalog(server: &Server) -> Stall {
+        Stall::of(server, Call::Sync, "catalog")
+    }
+
+    pub(super) fn of(server: &Server, stalled: Call, file: &'static str) -> Stall {
         let flags = Arc::new((AtomicBool::new(false), AtomicBool::new(false)));
         let stall = Stall(Arc::clone(&flags));
         server.disk.intercept(move |call, path| {
             let (is_reached, is_over) = &*flags;
-            while call == Call::Sync && has(path, "catalog") && !is_over.load(SeqCst) {
+            while call == stalled && has(path, file) && !is_over.load(SeqCst) {
                 is_reached.store(true, SeqCst);
                 std::thread::sleep(Duration::from_millis(1));
             }
@@ -38,8 +42,8 @@ impl Stall {
         stall
     }
 
-    async fn reached(&self) {
-        until("the catalog is synced", async || self.0.0.load(SeqCst)).await;
+    pub(super) async fn reached(&self) {
+        until("the call is made", async || self.0.0.load(SeqCst)).await;
     }
 }
 

@@ -1,0 +1,34 @@
+//! Keeps the groups of a restored topic from skipping records, and names those that still may.
+
+use std::collections::BTreeSet;
+
+use crate::log::copies::restore::RestoredLog;
+use crate::log::{Cursor, LogEntry, Offset};
+use crate::text::words::named_up_to;
+
+/// Raises the groups' offsets that lie below the log's start. A default consumer would jump from there to the end.
+pub(super) fn raise_to_start(log: &mut RestoredLog) {
+    let raised = |cursor: &Cursor| {
+        let lowest = if cursor.is_group { log.offsets.start } else { Offset(0) };
+        Cursor { offset: cursor.offset.max(lowest), ..cursor.clone() }
+    };
+    log.entry = log.entry.with_cursors(log.entry.cursors().map(raised));
+}
+
+/// Names the groups that have yet to read some of the backup's records, for a restore that exceeds the retention. Each
+/// log comes with the offset at which those records end.
+pub(super) fn warn_of_retention<'a>(logs: impl Iterator<Item = (&'a LogEntry, Offset)>) {
+    let behind = logs.flat_map(|(log, end)| log.cursors().filter(move |it| it.offset < end));
+    if let Some(groups) = name_groups(behind) {
+        tracing::warn!(
+            "{groups}: retention may soon remove the records at the restored offsets. A consumer then skips to the \
+             end, unless it has auto.offset.reset=earliest"
+        );
+    }
+}
+
+/// Names all groups that these cursors belong to. `None` if there is none.
+pub(super) fn name_groups<'a>(cursors: impl Iterator<Item = &'a Cursor>) -> Option<String> {
+    let groups = BTreeSet::from_iter(cursors.filter(|it| it.is_group).map(|it| it.name.as_str()));
+    named_up_to("group", &Vec::from_iter(groups), usize::MAX)
+}

@@ -1,0 +1,195 @@
+//! Reads the committed records of a live topic from its server, pass by pass.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::blocking_client::BlockingClient;
+use crate::cli::target::entry_of;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::restore::live::{Conversion, Part, records};
+use crate::log::copies::restore::{ChunkHead, CopiedLog};
+use crate::log::{
+    CatalogError, FrameForm, Frames, LogEntry, LogError, LogName, LogSummary, Offset,
+};
+
+/// One partition of a live topic.
+pub(super) struct LiveLog<'a> {
+    server: &'a BlockingClient,
+    /// The log as it was when the command began, and its entry without cursors.
+    pub(super) found: LogSummary,
+    pub(super) entry: LogEntry,
+    /// The log's cursors and transactions as of this pass.
+    pub(super) listed: LogEntry,
+    /// The records that can be read in this pass. They end at the stable offset.
+    pub(super) readable: Range<Offset>,
+    /// The new logs have all committed records below this offset.
+    pub(super) copied_to: Offset,
+    /// The tag of the record just before `copied_to`, if there is one.
+    last_tag: Option<u64>,
+    pub(super) conversion: Conversion,
+    /// Whether some records may count nothing towards a size limit, because they wait for compaction or compression.
+    pub(super) has_waiting_records: bool,
+    /// The end of the last offsets that have turned out to be damaged or lost.
+    pub(super) lost_to: Offset,
+}
+
+impl<'a> LiveLog<'a> {
+    /// The partitions of a topic, ready for a pass. There are none if its name is free.
+    pub(super) fn of_topic(
+        server: &'a BlockingClient,
+        topic: &LogName,
+    ) -> Result<Vec<LiveLog<'a>>, Failure> {
+        let described = match server.call(server.client.describe_topic(topic)) {
+            Err(failure) if ["no_such_topic", "topic_restoring"].contains(&&*failure.code) => {
+                return Ok(Vec::new());
+            }
+            described => described?,
+        };
+        if !described.hidden().is_empty() {
+            let partition = described.partitions().len() as u32;
+            let hole = CatalogError::TopicHasHole { name: topic.to_string(), partition };
+            let missing = topic.partition(partition.cast_signed()).unwrap_or_default();
+            let hint = format!("`proglog logs create {missing}` fills the hole");
+            return Err(Failure::from(LogError::from(hole)).hint(hint));
+        }
+        let mut logs = Vec::new();
+        for log in &described.logs {
+            // Only the description of a single log says which delete markers are purged.
+            logs.push(LiveLog::new(server, server.call(server.client.describe_log(&log.name))?)?);
+        }
+        refresh(&mut logs)?;
+        Ok(logs)
+    }
+
+    fn new(server: &'a BlockingClient, found: LogSummary) -> Result<LiveLog<'a>, Failure> {
+        if let Some(problem) = found.problem.as_ref().or(found.packs_error.as_ref()) {
+            let message = format!("{} can't be replaced in its state: {problem}", found.name);
+            let hint = "mend that first, or restore the topic under another name with --as NAME";
+            return Err(Failure::new(Exit::Failed, "failed", message).hint(hint));
+        }
+        let outcomes = SourceOutcomes::unused();
+        Ok(LiveLog {
+            server,
+            entry: entry_of(&found),
+            listed: LogEntry::default(),
+            readable: found.lowest..found.lowest,
+            copied_to: found.lowest,
+            last_tag: None,
+            conversion: Conversion { outcomes, baseline: None, counts_all: false },
+            has_waiting_records: false,
+            lost_to: Offset(0),
+            found,
+        })
+    }
+
+    /// About the size of its records, including those that are only in the bucket.
+    pub(super) fn stored_bytes(&self) -> u64 {
+        let LogSummary { lowest, first_local, append_offset, size_bytes, .. } = self.found;
+        let per_record = size_bytes / append_offset.since(first_local).max(1);
+        size_bytes.saturating_add(per_record.saturating_mul(first_local.since(lowest)))
+    }
+
+    /// The first chunk of a range below the stable offset. It has a gap for the records that the log has removed.
+    pub(super) fn read(&mut self, range: Range<Offset>) -> Result<Part, Failure> {
+        if range.start >= self.readable.start {
+            let client = self.server.of(&self.entry);
+            match self.server.call(client.frames(range.clone(), FrameForm::Expanded)) {
+                Ok(frames) => {
+                    self.check_continued(&frames, range.start)?;
+                    return Ok(self.conversion.chunk_of(&frames, range.start)?);
+                }
+                Err(failure) if failure.code == "offset_out_of_range" => {
+                    self.readable.start = self.server.call(client.status(&[]))?.log.lowest;
+                    if range.start >= self.readable.start {
+                        return Err(self.changed_history());
+                    }
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        if range.start < self.found.lowest {
+            return Ok((ChunkHead::gap(range.start..range.end.min(self.found.lowest)), Vec::new()));
+        }
+        if self.entry.settings.compact {
+            return Err(self.missed_markers());
+        }
+        Ok((ChunkHead::gap(range.start..range.end.min(self.readable.start)), Vec::new()))
+    }
+
+    /// Fails unless frames from `start` on fit the records that were copied before them.
+    fn check_continued(&self, frames: &Frames, start: Offset) -> Result<(), Failure> {
+        let tags = self.last_tag.zip(frames.previous_tag);
+        if start == self.copied_to && tags.is_some_and(|(copied, live)| copied != live) {
+            return Err(self.changed_history());
+        }
+        if frames.purged_to > self.found.purged_to {
+            return Err(self.missed_markers());
+        }
+        Ok(())
+    }
+
+    /// Notes that the records below `end` are copied. `frames` are those of the last read.
+    pub(super) fn advance(&mut self, end: Offset, frames: &[u8]) {
+        if end > self.copied_to {
+            let last = records(frames).find(|(record, _)| record.offset.next() == end);
+            self.last_tag = last.map(|(record, _)| record.tag());
+            self.copied_to = end;
+        }
+    }
+
+    /// What the swap demands of this log.
+    pub(super) fn copied(&self) -> CopiedLog {
+        CopiedLog { entry: self.entry.clone(), end: self.copied_to, last_tag: self.last_tag }
+    }
+
+    fn changed_history(&self) -> Failure {
+        let message = format!("{} no longer has the records that were copied", self.entry.name);
+        Failure::new(Exit::NotInLog, "log_replaced", message)
+    }
+
+    fn missed_markers(&self) -> Failure {
+        let message = format!(
+            "{} may have removed delete markers before they were copied, so their keys could return",
+            self.entry.name
+        );
+        Failure::new(Exit::Precondition, "deleted_keys", message)
+    }
+}
+
+/// Begins a pass over the logs of one topic. The order of the reads matters: the stable offsets come first, so the
+/// catalog and the outcomes have decided every record below them.
+pub(super) fn refresh(logs: &mut [LiveLog<'_>]) -> Result<(), Failure> {
+    let Some(first) = logs.first() else { return Ok(()) };
+    let server = first.server;
+    let topic = first.entry.name.clone();
+    let described = server.call(server.client.describe_topic(&topic))?;
+    let described = BTreeMap::from_iter(described.logs.iter().map(|log| (log.id, log)));
+    let catalog = server.call(server.client.catalog(Some(&topic)))?;
+    let mut listed = BTreeMap::from_iter(catalog.logs.into_iter().map(|(log, _)| (log.id, log)));
+
+    for log in logs {
+        let id = log.entry.id;
+        let now = described.get(&id).filter(|now| now.append_offset >= log.copied_to);
+        let now = now.ok_or_else(|| log.changed_history())?;
+        log.listed = listed.remove(&id).ok_or_else(|| {
+            let message = format!("the server doesn't let this caller read {}", log.entry.name);
+            Failure::new(Exit::Failed, "permission_denied", message)
+                .hint("ask for the permission `consume` on the topic")
+        })?;
+        if !log.listed.numbers.is_unused() && now.next > log.copied_to {
+            let client = server.of(&log.entry);
+            log.conversion.outcomes =
+                server.call(client.outcomes(&log.listed, now.append_offset))?;
+        }
+        log.conversion.baseline = catalog.baselines.as_ref().and_then(|all| all.get(id)).cloned();
+        let waiting = catalog.baselines.as_ref().map(|all| all.waiting(id)).unwrap_or_default();
+        log.has_waiting_records =
+            log.entry.settings.compact || waiting.compress_to.max(waiting.compact_to) > now.lowest;
+        // The log has dropped the aborts of the records that it has removed.
+        let start = log.readable.start.max(now.lowest).max(log.conversion.outcomes.complete_from());
+        log.readable = start..now.next.max(log.copied_to);
+    }
+    Ok(())
+}

@@ -1,0 +1,419 @@
+//! One topic of a replacement: how its live records relate to the backup's, and how both get into the new logs.
+//!
+//! A live topic either *continues* the backup, as after a truncation, or was created again. In the first case it keeps
+//! its offsets, partitions and settings, and the backup fills the offsets that it lacks. In the second, the backup is
+//! restored as it is, and the live records follow with new offsets.
+
+use std::ops::Range;
+
+use indicatif::ProgressBar;
+
+use super::super::RestoreArgs;
+use super::super::directory::SourceDir;
+use super::super::newer::Placement;
+use super::super::plan::Plan;
+use super::super::transfer::{Destination, Sent};
+use super::limits::NewLimits;
+use super::live::{self, LiveLog};
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::blocking_client::BlockingClient;
+use crate::log::copies::restore::live::{Merged, merge, records};
+use crate::log::copies::restore::source::{ChunkReader, SourceLog};
+use crate::log::copies::restore::{ChunkHead, CopiedLog, RestoredLog};
+use crate::log::{Cursor, GroupSummary, LogEntry, LogError, LogName, Offset, Successor};
+
+pub(super) struct Topic<'a> {
+    pub(super) name: LogName,
+    backup: &'a SourceDir,
+    /// The backup's and the live topic's logs, by partition.
+    pub(super) sources: Vec<SourceLog>,
+    pub(super) live: Vec<LiveLog<'a>>,
+    relation: Relation,
+    /// The groups whose members consumed the topic when the command began.
+    pub(super) consumers: Vec<String>,
+    /// The new logs, once they are staged. Each has an item in the next two lists.
+    pub(super) logs: Vec<Sent>,
+    first_live: Vec<Offset>,
+    limits: Vec<NewLimits>,
+    server_limit: Option<u64>,
+    /// The number of live offsets that are marked as lost, and that the new logs leave out.
+    pub(super) n_dropped_lost: u64,
+}
+
+enum Relation {
+    /// Has the entries of the live logs, with the settings that the flags have altered.
+    Continues(Vec<LogEntry>),
+    /// A topic whose name is free counts as this, too.
+    CreatedAgain(Placement),
+}
+
+impl<'a> Topic<'a> {
+    /// Finds out how the live topic relates to the backup's `sources`.
+    pub(super) fn compare(
+        server: &'a BlockingClient,
+        backup: &'a SourceDir,
+        mut sources: Vec<SourceLog>,
+        groups: &[GroupSummary],
+        args: &RestoreArgs,
+    ) -> Result<Topic<'a>, Failure> {
+        let name = sources[0].entry.name.topic_name();
+        let mut live = LiveLog::of_topic(server, &name)?;
+        let relation = if continues(backup, &sources, &mut live)? {
+            let entries = Vec::from_iter(live.iter().map(|log| &log.entry));
+            let entries = args.alterations().apply_to_live(&entries).map_err(LogError::from)?;
+            fit_to_live(&mut sources, &live, &entries)?;
+            if entries[0].settings.compact && !sources[0].entry.settings.compact {
+                tracing::warn!(
+                    "topic {name} is compacted, unlike its backup; add --no-compact to restore what compaction has removed"
+                );
+            }
+            Relation::Continues(entries)
+        } else {
+            let placement = Placement::choose(args, backup, &Vec::from_iter(&sources), live.len())?;
+            placement
+                .add_counts(&Vec::from_iter(live.iter().map(LiveLog::stored_bytes)), &mut sources);
+            Relation::CreatedAgain(placement)
+        };
+        let consumes = |group: &&GroupSummary| {
+            group.n_members > 0 && group.topics.iter().any(|it| it.topic == name.as_str())
+        };
+        Ok(Topic {
+            consumers: groups.iter().filter(consumes).map(|group| group.name.clone()).collect(),
+            name,
+            backup,
+            sources,
+            live,
+            relation,
+            logs: Vec::new(),
+            first_live: Vec::new(),
+            limits: Vec::new(),
+            server_limit: None,
+            n_dropped_lost: 0,
+        })
+    }
+
+    pub(super) const fn keeps_offsets(&self) -> bool {
+        matches!(self.relation, Relation::Continues(_))
+    }
+
+    /// Whether the backup has a record that the live topic lacks. This reads both up to the first such record.
+    pub(super) fn lacks_records(&mut self) -> Result<bool, Failure> {
+        if !self.keeps_offsets() {
+            return Ok(true);
+        }
+        for (source, live) in self.sources.iter().zip(&mut self.live) {
+            let mut reader = self.backup.read(|dir| source.open(dir, None))?;
+            let mut rest = source.offsets().start..source.end.min(live.readable.end);
+            while !rest.is_empty() {
+                let (merged, _) = merge_next(self.backup, Some(&mut reader), live, rest.clone())?;
+                check_same(&merged, live)?;
+                // Compaction would remove again what it has removed before.
+                let is_superseded = source.restored.entry.settings.compact
+                    && rest.start >= live.found.lowest.max(live.lost_to);
+                if merged.n_filled > 0 && !is_superseded {
+                    return Ok(true);
+                }
+                rest.start = merged.head.end;
+            }
+        }
+        Ok(false)
+    }
+
+    /// Fails if the live topic has removed delete markers that the backup never got.
+    pub(super) fn check_keys(&self, accepts_loss: bool) -> Result<(), Failure> {
+        let is_compacted =
+            |log: &SourceLog| log.entry.settings.compact || log.restored.entry.settings.compact;
+        let may_revive = |log: &SourceLog| is_compacted(log) && !log.offsets().is_empty();
+        let removed_to = |live: &LiveLog<'_>| live.found.purged_to.max(live.found.lowest);
+        let is_risky = if self.keeps_offsets() {
+            let mut pairs = self.sources.iter().zip(&self.live);
+            pairs.any(|(source, live)| may_revive(source) && removed_to(live) > source.end)
+        } else {
+            self.sources.iter().any(may_revive)
+                && self.live.iter().any(|it| removed_to(it) > Offset(0))
+        };
+        if !is_risky {
+            return Ok(());
+        }
+        let risk = format!(
+            "topic {}: the live topic has removed records that the backup never got, so deleted keys could return",
+            self.name
+        );
+        if !accepts_loss {
+            let hint = "add --accept-loss to restore the older records, and to accept that deleted keys may return with them";
+            return Err(Failure::new(Exit::Precondition, "deleted_keys", risk).hint(hint));
+        }
+        tracing::warn!("{risk}");
+        Ok(())
+    }
+
+    /// The new logs, as far as they can be known before any record is copied.
+    pub(super) fn planned(&self) -> Vec<RestoredLog> {
+        let mut logs = Vec::from_iter(self.sources.iter().map(|log| log.restored.clone()));
+        if let Relation::Continues(entries) = &self.relation {
+            let added = entries[logs.len()..].iter().cloned();
+            logs.extend(added.map(|entry| RestoredLog { entry, ..RestoredLog::default() }));
+            for (number, (log, live)) in logs.iter_mut().zip(&self.live).enumerate() {
+                let restored =
+                    self.sources.get(number).map(SourceLog::offsets).filter(|it| !it.is_empty());
+                let start =
+                    restored.map_or(live.found.lowest, |it| it.start.min(live.found.lowest));
+                log.offsets = start..live.found.append_offset;
+            }
+        }
+        logs.iter_mut().for_each(|log| log.entry.is_replacement = true);
+        logs
+    }
+
+    /// About how much disk space the new logs take.
+    pub(super) fn stored_bytes(&self) -> u64 {
+        let of_backup =
+            self.sources.iter().enumerate().map(|(number, source)| match self.live.get(number) {
+                Some(live) if self.keeps_offsets() => {
+                    bytes_added_to_live(source.stored_bytes, source, live)
+                }
+                _ => source.stored_bytes,
+            });
+        of_backup.chain(self.live.iter().map(LiveLog::stored_bytes)).sum()
+    }
+
+    /// The number of offsets that the first pass goes through.
+    pub(super) fn n_offsets(&self) -> u64 {
+        let planned = self.logs.iter().map(|sent| sent.log.offsets.clone());
+        let behind =
+            self.live.iter().filter(|_| !self.keeps_offsets()).map(|log| log.readable.clone());
+        planned.chain(behind).map(|offsets| offsets.end.since(offsets.start)).sum()
+    }
+
+    /// Takes this topic's logs from those that were staged as they were planned.
+    pub(super) fn adopt(&mut self, staged: &mut impl Iterator<Item = Sent>, plan: &Plan<'_>) {
+        let keeps_offsets = self.keeps_offsets();
+        let n_logs = if keeps_offsets { self.live.len() } else { self.sources.len() };
+        self.logs = staged.take(n_logs).collect();
+        self.server_limit = plan.server_limit();
+        for (number, Sent { log, .. }) in self.logs.iter().enumerate() {
+            let live = self.live.get_mut(if keeps_offsets { number } else { 0 });
+            let settings = live.as_ref().map_or(log.entry.settings, |live| live.entry.settings);
+            let counts_alike =
+                keeps_offsets && live.as_ref().is_some_and(|live| !live.has_waiting_records);
+            self.limits.push(NewLimits::of(plan, &log.entry, &settings, counts_alike));
+            match live {
+                Some(live) if keeps_offsets => {
+                    // A server adds a few bytes to each plain frame. Near a size limit, that could remove records.
+                    let limit = log.entry.settings.size_limit(self.server_limit);
+                    live.conversion.counts_all =
+                        limit.is_some_and(|it| live.stored_bytes() > it / 2);
+                    self.first_live.push(live.found.lowest);
+                }
+                _ => self.first_live.push(log.offsets.end),
+            }
+        }
+    }
+
+    /// Sends what comes before any live record can: the whole backup, or else the gap before each log's start.
+    pub(super) fn copy_start(
+        &mut self,
+        to: Destination<'_>,
+        bar: &ProgressBar,
+    ) -> Result<(), Failure> {
+        if !self.keeps_offsets() {
+            let mut pairs = self.sources.iter().zip(&mut self.logs);
+            return pairs.try_for_each(|(source, sent)| {
+                to.deliver_log(self.backup, source, self.server_limit, sent, bar)
+            });
+        }
+        for sent in &mut self.logs {
+            let start = sent.log.offsets.start;
+            sent.log.offsets.end = start;
+            if start > Offset(0) {
+                to.deliver_next(sent, ChunkHead::gap(Offset(0)..start), Vec::new())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// One pass: sends the live records that are committed now, and that no earlier pass has sent.
+    pub(super) fn copy(&mut self, to: Destination<'_>, bar: &ProgressBar) -> Result<(), Failure> {
+        live::refresh(&mut self.live)?;
+        let Relation::CreatedAgain(placement) = &self.relation else {
+            return (0..self.live.len()).try_for_each(|number| self.copy_merged(number, to, bar));
+        };
+        let offsets = Vec::from_iter(self.live.iter().map(|log| log.copied_to..log.readable.end));
+        to.append_behind(
+            &mut Vec::from_iter(&mut self.logs),
+            &offsets,
+            &mut |number, range| {
+                let (head, frames) = self.live[number].read(range)?;
+                self.live[number].advance(head.end, &frames);
+                self.n_dropped_lost += head.n_lost;
+                bar.inc(head.end.since(head.start));
+                Ok((head, frames))
+            },
+            &mut |partition, record| {
+                let partition = placement.place(partition, record.key)?;
+                self.limits[partition as usize].admit(record).map(|()| partition)
+            },
+        )
+    }
+
+    /// A pass over one partition of a topic that continues the backup.
+    fn copy_merged(
+        &mut self,
+        number: usize,
+        to: Destination<'_>,
+        bar: &ProgressBar,
+    ) -> Result<(), Failure> {
+        let live = &mut self.live[number];
+        let sent = &mut self.logs[number];
+        let source = self.sources.get(number).filter(|source| sent.log.offsets.end < source.end);
+        let reader = source.map(|log| self.backup.read(|dir| log.open(dir, self.server_limit)));
+        let mut reader = reader.transpose()?;
+        while sent.log.offsets.end < live.readable.end {
+            let rest = sent.log.offsets.end..live.readable.end;
+            let (merged, live_frames) = merge_next(self.backup, reader.as_mut(), live, rest)?;
+            check_same(&merged, live)?;
+            let Merged { head, frames, n_filled, .. } = merged;
+            for (record, _) in records(&live_frames).take_while(|(it, _)| it.offset < head.end) {
+                self.limits[number].admit(&record)?;
+                sent.n_newer += 1;
+                sent.tally.n_records += 1;
+            }
+            sent.tally.n_records += n_filled;
+            sent.tally.n_lost += head.n_lost;
+            to.deliver_next(sent, head, frames)?;
+            live.advance(head.end, &live_frames);
+            bar.inc(head.end.since(head.start));
+            // From the live log's start on, that log knows how the backup's open transactions have ended.
+            if let Some(reader) = reader.as_ref().filter(|_| head.end <= live.found.lowest) {
+                sent.tally.n_undecided = reader.tally.n_undecided;
+            }
+        }
+        Ok(())
+    }
+
+    /// The new logs as they are now, with the backup's cursors.
+    pub(super) fn successors(&self) -> Vec<Successor> {
+        let successor = |(Sent { log, .. }, first_live): (&Sent, &Offset)| {
+            // An open transaction may hold the copy back before one of the backup's cursors.
+            let within =
+                |it: &Cursor| Cursor { offset: it.offset.min(log.offsets.end), ..it.clone() };
+            Successor {
+                entry: log.entry.with_cursors(log.entry.cursors().map(within)),
+                offsets: log.offsets.clone(),
+                first_live: *first_live,
+                keeps_offsets: self.keeps_offsets(),
+            }
+        };
+        self.logs.iter().zip(&self.first_live).map(successor).collect()
+    }
+
+    pub(super) fn copied(&self) -> Vec<CopiedLog> {
+        self.live.iter().map(LiveLog::copied).collect()
+    }
+}
+
+/// Whether the live topic has the backup's history. A topic that was restored before has it under other ids.
+fn continues(
+    backup: &SourceDir,
+    sources: &[SourceLog],
+    live: &mut [LiveLog<'_>],
+) -> Result<bool, Failure> {
+    let pairs = || sources.iter().zip(live.iter());
+    if pairs().any(|(source, live)| source.entry.id == live.entry.id)
+        || live.len() >= sources.len()
+            && pairs().all(|(source, live)| source.end <= live.found.lowest)
+    {
+        return Ok(true);
+    }
+    // The first offset at which both have a record decides. The reads begin small, since there may be many partitions.
+    for (source, live) in sources.iter().zip(live) {
+        let mut reader = backup.read(|dir| source.open(dir, None))?;
+        let first = source.offsets().start.max(live.found.lowest);
+        let mut rest = first..source.end.min(live.readable.end);
+        while !rest.is_empty() {
+            let window = rest.start..rest.start.plus(rest.start.since(first) + 1).min(rest.end);
+            let (merged, _) = merge_next(backup, Some(&mut reader), live, window)?;
+            if merged.n_shared > 0 {
+                return Ok(true);
+            }
+            rest.start = if merged.differs_at.is_some() { rest.end } else { merged.head.end };
+        }
+    }
+    Ok(false)
+}
+
+/// Gives the backup's logs the `entries` of a live topic that continues them. Fails if that topic is shorter.
+fn fit_to_live(
+    sources: &mut [SourceLog],
+    live: &[LiveLog<'_>],
+    entries: &[LogEntry],
+) -> Result<(), Failure> {
+    for (number, source) in sources.iter_mut().enumerate() {
+        let Some(live) = live.get(number).filter(|live| source.end <= live.found.append_offset)
+        else {
+            return Err(mismatch(&source.entry.name, "ends before the backup does"));
+        };
+        // No offsets are skipped, since they all stay as they are.
+        let within = |it: &Cursor| Cursor { offset: it.offset.min(source.end), ..it.clone() };
+        source.restored.entry = entries[number].with_cursors(source.entry.cursors().map(within));
+        source.restored.count =
+            bytes_added_to_live(source.restored.count, source, live) + live.stored_bytes();
+    }
+    Ok(())
+}
+
+/// How many of the `n_bytes` of a backup's log come on top of the live log that continues it.
+fn bytes_added_to_live(n_bytes: u64, source: &SourceLog, live: &LiveLog<'_>) -> u64 {
+    let Range { start, end } = source.offsets();
+    let share = live.found.lowest.min(end).since(start) as f64 / end.since(start).max(1) as f64;
+    // The live log may be much smaller than the backup's part of the same offsets, if it is compacted.
+    ((n_bytes as f64 * share) as u64).max(n_bytes.saturating_sub(live.stored_bytes()))
+}
+
+/// Reads the first chunk of a range from both sides, and merges them. Also returns the live frames that it has read.
+fn merge_next(
+    backup: &SourceDir,
+    reader: Option<&mut ChunkReader<'_>>,
+    live: &mut LiveLog<'_>,
+    mut range: Range<Offset>,
+) -> Result<(Merged, Vec<u8>), Failure> {
+    let start = range.start;
+    if start < live.found.lowest {
+        range.end = range.end.min(live.found.lowest);
+    } else if start > Offset(0) && start == live.lost_to {
+        // Damage is passed one offset at a time, which must not cost a whole chunk each.
+        range.end = start.next();
+    }
+    let of_backup = match reader {
+        Some(reader) => reader.chunk_in(range).map_err(|error| backup.explain(error.into()))?,
+        None => (ChunkHead::gap(range), Vec::new()),
+    };
+    let is_in_backup = || records(&of_backup.1).next().is_some_and(|(it, _)| it.offset == start);
+    let of_live = match live.read(start..of_backup.0.end) {
+        Err(failure) if failure.exit == Exit::Damaged && is_in_backup() => {
+            live.lost_to = start.next();
+            (ChunkHead::gap(start..start.next()), Vec::new())
+        }
+        read => read?,
+    };
+    if of_live.0.n_lost > 0 {
+        live.lost_to = of_live.0.end;
+    }
+    Ok((merge(&of_live, &of_backup), of_live.1))
+}
+
+fn check_same(merged: &Merged, live: &LiveLog<'_>) -> Result<(), Failure> {
+    let Some(offset) = merged.differs_at else { return Ok(()) };
+    Err(mismatch(
+        &live.entry.name,
+        &format!("has another record than the backup at offset {offset}"),
+    ))
+}
+
+fn mismatch(log: &LogName, difference: &str) -> Failure {
+    let message =
+        format!("the live topic has the backup's history, but its log {log} {difference}");
+    Failure::new(Exit::Precondition, "backup_mismatch", message)
+        .hint("check --from and --server; or restore the backup under another name, with --as NAME in place of --replace")
+}

@@ -1,0 +1,112 @@
+//! A log that takes the place of a live one, and the cursors that it gets.
+//!
+//! Invariant: a reader may repeat records, but skips none that it had yet to read, be it in the backup or in the live
+//! topic.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::cursor::Cursor;
+use super::entry::LogEntry;
+use crate::log::base::types::{LogName, Offset};
+
+/// A restored log that has records of a live topic, too.
+#[derive(Clone, Debug)]
+pub(crate) struct Successor {
+    /// The log with the backup's cursors.
+    pub(crate) entry: LogEntry,
+    pub(crate) offsets: Range<Offset>,
+    /// The offset from which the log has the live topic's records.
+    pub(crate) first_live: Offset,
+    /// Whether those records have kept their partitions and offsets.
+    pub(crate) keeps_offsets: bool,
+}
+
+type Cursors = BTreeMap<String, Cursor>;
+
+impl Successor {
+    /// The entries of one topic's `successors`, with the cursors of both the backup and the `live` logs. `consumers`
+    /// names the groups whose members consume the topic.
+    pub(crate) fn merge_cursors(
+        successors: &[Successor],
+        live: &[&LogEntry],
+        consumers: &[&str],
+    ) -> Vec<LogEntry> {
+        let live_by_name = BTreeMap::from_iter(live.iter().map(|log| (&log.name, *log)));
+        let mut of_any_partition = Cursors::new();
+        for cursor in live.iter().flat_map(|log| log.cursors()) {
+            merge(&mut of_any_partition, cursor.clone());
+        }
+        let backed_up = successors.iter().flat_map(|log| log.entry.cursors());
+        let older_groups =
+            BTreeSet::from_iter(backed_up.filter(|it| it.is_group).map(|it| it.name.as_str()));
+
+        let merged = |log: &Successor| {
+            let mut cursors = log.live_cursors(&live_by_name, &of_any_partition);
+            log.add_consumers(&mut cursors, consumers);
+            log.add_backup(&mut cursors, &older_groups);
+            // A consumer below the start would jump to the end, and one beyond the end would skip new records.
+            log.entry.with_cursors(cursors.into_values().map(|cursor| Cursor {
+                offset: cursor.offset.max(log.offsets.start).min(log.offsets.end),
+                ..cursor
+            }))
+        };
+        successors.iter().map(merged).collect()
+    }
+
+    /// The live topic's cursors, in this log's offsets.
+    fn live_cursors(
+        &self,
+        live: &BTreeMap<&LogName, &LogEntry>,
+        of_any_partition: &Cursors,
+    ) -> Cursors {
+        if self.keeps_offsets {
+            let own = live.get(&self.entry.name).into_iter().flat_map(|log| log.cursors());
+            return own.map(|cursor| (cursor.name.clone(), cursor.clone())).collect();
+        }
+        // Any live record may have moved into this partition, so each reader gets all of them again.
+        let mut cursors = of_any_partition.clone();
+        cursors.values_mut().for_each(|cursor| cursor.offset = self.first_live);
+        cursors
+    }
+
+    /// Gives an offset to each consuming group that has none. It could otherwise join again at the end.
+    fn add_consumers(&self, cursors: &mut Cursors, consumers: &[&str]) {
+        for group in consumers {
+            if cursors.get(*group).is_none_or(|cursor| cursor.is_foreign) {
+                let name = (*group).to_owned();
+                let offset = self.first_live;
+                merge(cursors, Cursor { name, offset, is_group: true, ..Cursor::default() });
+            }
+        }
+    }
+
+    /// Adds the backup's cursors. A group that the backup knows only in other partitions has read nothing of this one.
+    fn add_backup(&self, cursors: &mut Cursors, older_groups: &BTreeSet<&str>) {
+        let has_restored_records = self.offsets.start < self.first_live;
+        for cursor in cursors.values_mut() {
+            if has_restored_records
+                && older_groups.contains(cursor.name.as_str())
+                && self.entry.cursor(&cursor.name).is_none()
+            {
+                cursor.offset = self.offsets.start;
+            }
+        }
+        self.entry.cursors().for_each(|cursor| merge(cursors, cursor.clone()));
+    }
+}
+
+/// Adds a cursor. Of two with the same name, the lower offset wins with its note, and a hold of either stays.
+fn merge(cursors: &mut Cursors, new: Cursor) {
+    let Some(old) = cursors.get_mut(&new.name) else {
+        cursors.insert(new.name.clone(), new);
+        return;
+    };
+    old.hold |= new.hold;
+    old.is_group |= new.is_group;
+    old.is_foreign &= new.is_foreign;
+    if new.offset < old.offset {
+        old.offset = new.offset;
+        old.note = new.note;
+    }
+}
