@@ -51,3 +51,26 @@ fn a_dry_run_shows_the_settings_and_a_flag_leaves_compaction_off() {
     let listed = scene.run("topics list").success();
     assert!(listed.ends_with("--retain-age 9d\n"), "{listed}");
 }
+
+#[test]
+fn a_dry_run_finds_the_live_records_that_no_copy_has() {
+    let scene = Scene::standalone(&[]);
+    scene.source.run("topics create t").success();
+    fill(&scene.source, "t", 0..3);
+    scene.run("topics create t").success();
+    scene.run_at(0, "append --log t", "saved").success();
+    scene.run("backup newer --log t").success();
+    scene.restore("t --append-from newer --dry-run").success();
+
+    scene.run_at(0, "append --log t", "overlooked").success();
+    for flags in ["--append-from newer", "--include-deleted"] {
+        assert_rejected(&scene.restore(&format!("t {flags} --dry-run")), "uncopied_records");
+    }
+    let first = scene.restore("t --dry-run");
+    assert!(first.stderr.contains("--replace keeps them"), "{}", first.stderr);
+    first.success();
+
+    let refused = scene.restore("t --append-from newer");
+    assert_rejected(&refused, "topic_exists");
+    assert!(refused.stderr.contains("--replace") && !refused.stderr.contains("topics delete"));
+}

@@ -6,6 +6,7 @@
 //! - `rejections`: bad sources, retention, permissions and older versions
 //! - `dry_runs`, `space`: what a restore checks first, and what it does to spare the disk
 //! - `newer`: `--append-from`
+//! - `replacing`: `--replace` and `--cancel`
 //! - `backups`: backups that are unfinished, or have more than their source
 //! - `rescue`: reading a directory that has lost records or its catalog
 //!
@@ -16,6 +17,7 @@ mod dry_runs;
 mod newer;
 mod records;
 mod rejections;
+mod replacing;
 mod requests;
 mod rescue;
 pub(crate) mod space;

@@ -65,3 +65,15 @@ fn newer_records_count_towards_the_size_limit_of_the_restored_topic() {
     assert_rejected(&scene.restore("t --append-from newer --dry-run"), "beyond_retention");
     scene.restore("t --append-from newer --retain-bytes 8MiB").success();
 }
+
+#[test]
+fn a_group_of_the_newer_topic_skips_none_of_its_records() {
+    let scene = Scene::standalone(&[]);
+    scene.source.run("topics create t").success();
+    append(&scene, "log", "", "old");
+    scene.source.run_bare("--dir newer topics create t").success();
+    append(&scene, "newer", "", "new");
+    scene.source.run_bare("--dir newer groups reset late --topic t --to 5 --yes").success();
+    scene.restore("t --append-from newer").success();
+    assert_eq!(scene.run("read --topic t --group late --offset end").success(), "new\n".repeat(20));
+}

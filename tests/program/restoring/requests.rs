@@ -1,16 +1,22 @@
-//! The three methods one by one, with messages that are written from the manual.
+//! The methods one by one, with messages that are written from the manual.
 
 use std::ops::Range;
 
 use bytes::Bytes;
-use proglog::wire::v1::{BeginRestoreResponse, RestoreChunk, RestoreRequest, RestoredLog};
+use proglog::wire::v1::{
+    BeginRestoreResponse, ReplaceTopicsRequest, ReplacedLog, ReplacingLog, RestoreChunk,
+    RestoreRequest, RestoredLog,
+};
 use prost::Message;
+use rustix::process::Signal;
 use tonic::client::Grpc;
 use tonic::transport::Endpoint;
 use tonic_types::StatusExt;
 
-use super::support::{Scene, document};
+use super::support::{Scene, assert_rejected, document};
 use crate::broker::support::{block_on, until};
+use crate::kafka::{Batch, Record, code};
+use crate::nodes::noise;
 use crate::raw::Raw;
 
 #[derive(Clone, PartialEq, Message)]
@@ -23,6 +29,8 @@ struct Entry {
     cursor: Option<Cursor>,
     #[prost(uint64, tag = "17")]
     run: u64,
+    #[prost(bool, tag = "18")]
+    is_replacement: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -92,9 +100,14 @@ struct Run<'a> {
 
 /// `id` also serves as the number of the run, which only BeginRestore reads.
 fn request(id: u64, end_offset: u64) -> RestoreRequest {
+    request_for(id, end_offset, false)
+}
+
+fn request_for(id: u64, end_offset: u64, is_replacement: bool) -> RestoreRequest {
     let cursor =
         Some(Cursor { name: "g".to_owned(), note: String::new(), updated_us: 1, is_group: true });
-    let entry = Entry { id, name: "t".to_owned(), cursor, run: id }.encode_to_vec().into();
+    let entry =
+        Entry { id, name: "t".to_owned(), cursor, run: id, is_replacement }.encode_to_vec().into();
     RestoreRequest {
         logs: vec![RestoredLog { entry, end_offset, ..RestoredLog::default() }],
         accept_loss: false,
@@ -103,7 +116,11 @@ fn request(id: u64, end_offset: u64) -> RestoreRequest {
 
 impl Run<'_> {
     fn begin(scene: &Scene, number: u64) -> Run<'_> {
-        let response = call(scene, "BeginRestore", &request(number, 0)).expect("begun");
+        Run::begin_with(scene, &request(number, 0))
+    }
+
+    fn begin_with<'a>(scene: &'a Scene, request: &RestoreRequest) -> Run<'a> {
+        let response = call(scene, "BeginRestore", request).expect("begun");
         let ids = BeginRestoreResponse::decode(response).expect("a response").log_ids;
         Run { scene, id: u64::from_str_radix(&ids[0], 16).expect("an id") }
     }
@@ -131,6 +148,18 @@ impl Run<'_> {
 
     fn publish(&self, end: u64) -> String {
         call(self.scene, "PublishRestore", &request(self.id, end)).err().unwrap_or("ok".to_owned())
+    }
+
+    /// Asks for the swap with the log that has the id `live`. Both have to end at `end_offset`.
+    fn swap(&self, live: u64, end_offset: u64, may_pause: bool) -> String {
+        let log = request_for(self.id, end_offset, true).logs.pop();
+        let entry = Entry { id: live, name: "t".to_owned(), ..Entry::default() }.encode_to_vec();
+        let request = ReplaceTopicsRequest {
+            logs: vec![ReplacingLog { log, first_live_offset: 0, keeps_offsets: true }],
+            live: vec![ReplacedLog { entry: entry.into(), end_offset, last_tag: None }],
+            may_pause,
+        };
+        call(self.scene, "ReplaceTopics", &request).err().unwrap_or("ok".to_owned())
     }
 }
 
@@ -247,4 +276,138 @@ fn a_chunk_is_rejected_well_before_the_high_watermark() {
     let scene = Scene::standalone(&[&flags[0], &flags[1]]);
     assert_eq!(Run::begin(&scene, 1).append(0..1), "restore_too_large");
     scene.run_at(0, "append", "others go on").success();
+}
+
+/// Creates the topic `t` with the record "0", and stages a copy of it. Returns the ids of the live and the staged log.
+fn stage_beside(scene: &Scene) -> (u64, u64) {
+    scene.run("topics create t").success();
+    scene.run_at(0, "append --log t", "0").success();
+    let described = document(scene.run("topics describe t --output json"));
+    let live = described["logs"][0]["log_id"].as_str().expect("an id");
+    let run = Run::begin_with(scene, &request_for(1, 0, true));
+    assert_eq!(run.append(0..1), "ok");
+    (u64::from_str_radix(live, 16).expect("an id"), run.id)
+}
+
+fn assert_everywhere(scene: &Scene, values: &str, what: &str) {
+    for node in scene.nodes.clone() {
+        assert_eq!(scene.run_at(node, "read --log t", "").success(), values, "{what}");
+    }
+}
+
+fn assert_a_swap_needs_every_record(mut scene: Scene) {
+    let (live, id) = stage_beside(&scene);
+    scene.run_at(0, "append --log t", "1").success();
+    let early = Run { scene: &scene, id }.swap(live, 1, false);
+    assert_everywhere(&scene, "0\n1\n", "LOST BY THE SWAP");
+    assert_eq!(early, "topic_busy");
+    for words in ["topics delete t --yes", "logs delete t --yes", "topics set t --partitions 2"] {
+        let run = scene.run(&format!("{words} --output json"));
+        assert_rejected(&run, "topic_replacing");
+        assert!(run.stderr.contains("--cancel"), "{}", run.stderr);
+    }
+
+    scene.run_at(scene.entry, "append --log t", "2").success();
+    scene.kill_and_restart();
+    let run = Run { scene: &scene, id };
+    assert_eq!([run.append(1..2), run.append(2..3)], ["ok"; 2]);
+    assert_eq!([run.publish(3), run.swap(live + 1, 3, false)], ["topic_exists", "bad_restore"]);
+    assert_eq!(run.swap(live, 3, false), "ok");
+
+    scene.run_at(0, "append --log t", "3").success();
+    scene.run("groups reset g --topic t --to 1 --yes").success();
+    assert_eq!(run.swap(live, 3, false), "ok", "a retry changes nothing");
+    scene.run("topics restore t --cancel").success();
+    scene.kill_and_restart();
+    assert_everywhere(&scene, "0\n1\n2\n3\n", "LOST AFTER THE SWAP");
+    assert_eq!(scene.run("read --topic t --group g").success(), "1\n2\n3\n", "REWOUND");
+}
+
+#[test]
+fn a_swap_on_a_standalone_server_needs_every_live_record() {
+    assert_a_swap_needs_every_record(Scene::standalone(&[]));
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_swap_in_a_cluster_needs_every_live_record() {
+    assert_a_swap_needs_every_record(Scene::cluster());
+}
+
+fn assert_a_pause_is_transient(scene: &Scene) {
+    let (live, id) = stage_beside(scene);
+    scene.run_at(0, "append --log t", "1").success();
+    scene.run("topics create other").success();
+    let batch = Batch::of(&[Record::of(b"x")]).encode();
+    let mut kafka = scene.kafka();
+    // On a busy machine, a pause may be over before the batch arrives.
+    until("a batch meets a pause", || {
+        assert_eq!(Run { scene, id }.swap(live, 1, true), "topic_busy");
+        kafka.produce("other", &batch).expect("other topics go on");
+        (kafka.produce("t", &batch) == Err(code::NOT_LEADER_OR_FOLLOWER)).then_some(())
+    });
+    assert!(kafka.try_receive().is_none(), "a later batch could overtake the rejected one");
+    // The command retries until the pause has ended by itself.
+    scene.run_at(scene.entry, "append --log t", "2").success();
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_pause_closes_a_kafka_connection_and_ends_by_itself() {
+    assert_a_pause_is_transient(&Scene::standalone(&[]));
+    assert_a_pause_is_transient(&Scene::cluster());
+}
+
+#[test]
+fn cancelling_a_replacement_leaves_the_live_topic() {
+    let mut scene = Scene::standalone(&[]);
+    let (live, id) = stage_beside(&scene);
+    assert!(scene.run("info").success().contains("topics restore --cancel t"));
+    scene.run("topics restore t --cancel").success();
+    assert_ne!(Run { scene: &scene, id }.swap(live, 1, false), "ok");
+    scene.kill_and_restart();
+    assert_everywhere(&scene, "0\n", "LOST BY THE CANCELLATION");
+    assert!(!scene.servers.log_dir(0).join(format!("logs/t@{id:016x}")).exists());
+    scene.run("topics delete t --yes").success();
+}
+
+/// A follower misses the staging or else the swap, gets a snapshot, and then becomes the leader.
+fn assert_a_snapshot_carries_a_replacement(misses_swap: bool) {
+    let mut scene = Scene::cluster_with(&["--wal-bytes=32KiB"]);
+    let late = scene.entry;
+    let (live, _) = stage_beside(&scene);
+    let begin = |scene: &Scene| {
+        let run = Run::begin_with(scene, &request_for(2, 0, true));
+        assert_eq!(run.append(0..1), "ok");
+        run.id
+    };
+    let id = misses_swap.then(|| begin(&scene));
+    scene.entry = block_on(scene.servers.leader());
+    scene.servers.end(late, Signal::KILL);
+    let id = id.unwrap_or_else(|| begin(&scene));
+    if misses_swap {
+        assert_eq!(Run { scene: &scene, id }.swap(live, 1, false), "ok");
+    }
+    until("the WAL is purged", || {
+        scene.run_at(scene.entry, "append", &noise(20_000)).success();
+        (!scene.servers.log_dir(scene.entry).join("wal/0.store").exists()).then_some(())
+    });
+
+    scene.servers.start_one(late);
+    block_on(scene.servers.wait_for_status(late, "/readyz", 200));
+    assert!(scene.servers.said(late).contains("a snapshot was installed"));
+    scene.run(&format!("cluster lead {}", crate::servers::NAMES[late])).success();
+    scene.entry = late;
+    assert_eq!(Run { scene: &scene, id }.swap(live, 1, false), "ok");
+    scene.run_at(late, "append --log t", "1").success();
+    assert_everywhere(&scene, "0\n1\n", "LOST BY A SNAPSHOT");
+    let old = scene.servers.log_dir(late).join(format!("logs/t@{live:016x}"));
+    until("the live log's folder is gone", || (!old.exists()).then_some(()));
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_snapshot_carries_a_replacement_before_and_after_its_swap() {
+    assert_a_snapshot_carries_a_replacement(false);
+    assert_a_snapshot_carries_a_replacement(true);
 }

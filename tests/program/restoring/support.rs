@@ -36,7 +36,11 @@ impl Scene {
     }
 
     pub(super) fn cluster() -> Scene {
-        let servers = block_on(Servers::with_kafka(3, &[]));
+        Scene::cluster_with(&[])
+    }
+
+    pub(super) fn cluster_with(flags: &[&str]) -> Scene {
+        let servers = block_on(Servers::with_kafka(3, flags));
         let entry = (block_on(servers.leader()) + 1) % 3;
         Scene { source: Place::new(), servers, nodes: 0..3, entry }
     }
