@@ -80,32 +80,31 @@ class Drill:
         wait_until("the mistake is logged", times)
         return min(times())
 
-    def undo(self, mistake: str) -> None:
-        download, dry_run = self.commands("Before you begin")
+    def undo(self, mistake: str, fits_twice: bool) -> None:
         if self.url:
+            [download] = self.commands("Before you begin")
             run(re.sub(r"--at \S+", f"--at {self.logged_time()}", download))
-        flags = ""
+        commands = self.commands("Bring the topic back")
+        flags = "--include-deleted" if mistake == "emptied" and fits_twice and not self.url else ""
         if mistake == "recreated" and not self.url:
-            [flags] = re.findall(r"(--id \w+) +# set aside", run(f"! {dry_run.strip()} 2>&1"))
-        if mistake == "emptied":
-            flags = "--include-deleted"
-        headings = {"deleted": "The topic was deleted", "recreated": "Producers have created it again"}
-        for command in dry_run, *self.commands(headings.get(mistake, "The topic was emptied")):
-            if "groups describe" in command:
-                noted = re.findall(rf"^{self.topic} +(\d+) +(\d+) ", run(command), re.M)
-            elif "groups reset" in command:
-                self.set_group_back(command, noted)
-            else:
-                run(command.replace("topics restore", f"topics restore {flags}"))
+            [flags] = re.findall(r"(--id \w+) +# set aside", run(f"! {commands[0].strip()} 2>&1"))
+        if not fits_twice:
+            describe, *steps = self.commands("If the topic doesn't fit twice")
+            noted = re.findall(rf"^{self.topic} +(\d+) +(\d+) ", run(describe), re.M)
+            commands = steps[:2] if mistake == "recreated" else steps[2:]
+        for command in commands:
+            run(command.replace("topics restore", f"topics restore {flags}"))
 
-    def set_group_back(self, command: str, noted: list[tuple[str, str]]) -> None:
-        """The download has the offsets from before the mistake. The directory has had another run since."""
-        assert len(noted) == N_PARTITIONS, noted
-        places = [f"--partition {partition} --to {offset}" for partition, offset in noted]
-        for place in places if self.url else ["--to start"]:
-            run(re.sub(r"--partition \d+ --to \d+", place, command))
+        # The download has the offsets from before the mistake. The directory has had another run since.
+        if mistake in ("emptied", "expired") and not self.url:
+            run(self.commands("Afterwards")[0].replace("@-3h", "start"))
+        elif not fits_twice and self.url:
+            assert len(noted) == N_PARTITIONS, noted
+            [reset] = self.commands("A group was reset")
+            for partition, offset in noted:
+                run(re.sub(r"--partition \d+ --to \d+", f"--partition {partition} --to {offset}", reset))
 
-    def practise(self, mistake: str) -> None:
+    def practise(self, mistake: str, fits_twice: bool) -> None:
         self.ask(f"topics create {self.topic} --partitions {N_PARTITIONS} --retain-age 9d")
         self.send("old", N_OLD)
         self.ask(f"groups reset mailer --topic {self.topic} --to {N_READ} --yes")
@@ -113,23 +112,24 @@ class Drill:
         self.back_up()
         self.make_mistake(mistake)
         self.back_up()
-        self.undo(mistake)
+        self.undo(mistake, fits_twice)
+        run(self.commands("If the command fails")[0])
         self.check(old, 0 if mistake == "deleted" else N_NEW)
         self.back_up()
-        if mistake == "recreated" and not self.url:
+        if mistake == "recreated" and fits_twice and not self.url:
             self.undo_another_deletion()
 
     def undo_another_deletion(self) -> None:
         """The backup now has several copies, and only the current one has all records."""
         records = self.records()
         self.make_mistake("deleted")
-        restore = self.commands("The topic was deleted")[0].strip()
+        restore = self.commands("Bring the topic back")[1].strip()
         [choice] = re.findall(r"(--id \w+) +# current", run(f"! {restore} 2>&1"))
         run(f"{restore} {choice}")
         assert self.records() == records
         # Version 0.1.4 set copies aside without these files.
         run("rm copy/logs/*/set-aside")
-        listed = run(f"! {restore} --as unused 2>&1")
+        listed = run(f"! {restore.replace('--replace', '--as unused')} 2>&1")
         assert run("\n".join(re.findall(r"^  (proglog .*)", listed, re.M))).count("old") == N_OLD, listed
 
     def check(self, old: list[dict[str, object]], n_new: int) -> None:
@@ -176,8 +176,9 @@ def check_mistakes_are_undone_as_the_manual_says() -> None:
     flags = "--kafka-addr={kafka}", f"--bucket={url}", "--bucket-interval=1d", "--election-timeout=4s"
     with cluster("proglog", *flags) as nodes, other_topic_in_use(nodes):
         for source, source_url in ("directory", None), ("bucket", url):
-            for mistake in "deleted", "recreated", "emptied", "expired":
-                topic = f"{source}-{mistake}"
+            drills = [(mistake, True) for mistake in ("deleted", "recreated", "emptied", "expired")]
+            for mistake, fits_twice in *drills, ("recreated", False), ("emptied", False):
+                topic = f"{source}-{mistake}-{'replaced' if fits_twice else 'saved'}"
                 Path(topic).mkdir()
                 with contextlib.chdir(topic):
-                    Drill(nodes, topic, source_url).practise(mistake)
+                    Drill(nodes, topic, source_url).practise(mistake, fits_twice)

@@ -77,7 +77,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("tutorial.md", 760),
     // Raised from 950 for what to do about a damaged backup, and what a size limit removes after a restore.
     // Raised from 1,050 for the groups' offsets, and the producers that were overlooked.
-    ("undo.md", 1300),
+    // Raised from 1,300 for `--replace`, beside the steps for a topic that doesn't fit twice.
+    ("undo.md", 1400),
     // Raised from 800 for what the users of the Go original have to know.
     // Raised from 900 for the warning about the order of the nodes.
     ("upgrading.md", 960),
