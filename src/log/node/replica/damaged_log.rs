@@ -48,7 +48,7 @@ impl Replica {
     ) -> Result<Log, LogError> {
         let Extent { first_local, append_offset, last_timestamp_us } = stored.extent;
         self.ensure_intact_end(&log.dir, stored)?;
-        let config = unsynced(self.config_of(&log.name, append_offset));
+        let config = unsynced(self.config_of(log, append_offset));
         let (opened, survey) = Log::recover_around_damage(&log.dir, config, first_local)?;
         opened.writer().raise_timestamp(last_timestamp_us);
 

@@ -8,7 +8,7 @@ use super::config::unsynced;
 use super::damaged_log::has_peers;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{LogConfig, LogError, LogName, Offset};
+use crate::log::base::types::{LogConfig, LogError, Offset};
 use crate::log::catalog::Extent;
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
@@ -90,7 +90,7 @@ impl Replica {
 
     /// Fails unless the segments have all offsets of `extent`, and no damage at their ends.
     fn open_intact(&self, log: &AppliedLog, extent: Extent) -> Result<Log, LogError> {
-        let config = self.config_of(&log.name, extent.append_offset);
+        let config = self.config_of(log, extent.append_offset);
         let opened = if self.is_new(log) {
             Log::recover_new(log.dir.clone(), WriterLock::take(&log.dir)?, unsynced(config))?
         } else {
@@ -110,9 +110,9 @@ impl Replica {
         }
     }
 
-    pub(super) fn config_of(&self, name: &LogName, initial_offset: Offset) -> LogConfig {
-        let observer = self.config.log.observer.clone().filter(|_| name.is_default());
-        let config = self.settings(name).apply_with_limit(&self.config.log, self.size_limit());
+    pub(super) fn config_of(&self, log: &AppliedLog, initial_offset: Offset) -> LogConfig {
+        let observer = self.config.log.observer.clone().filter(|_| log.name.is_default());
+        let config = self.entry(log).settings.apply_with_limit(&self.config.log, self.size_limit());
         LogConfig { initial_offset, observer, ..config }
     }
 
@@ -128,7 +128,7 @@ impl Replica {
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         for log in logs {
             if let Some(open) = log.files().log() {
-                open.lower_segment_bytes(self.config_of(&log.name, Offset(0)).segment_bytes);
+                open.lower_segment_bytes(self.config_of(&log, Offset(0)).segment_bytes);
             }
         }
     }
