@@ -6,7 +6,7 @@ use super::*;
 use crate::log::base::format::pack::split_frame;
 use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::copies::receiver::Receiver;
-use crate::log::{FrameForm, Frames, PackOptions, verify};
+use crate::log::{FrameForm, Frames, Numbers, PackOptions, verify};
 
 const ZSTD: Option<BatchCodec> = Some(BatchCodec::Zstd);
 
@@ -95,6 +95,28 @@ fn a_copy_has_the_same_records_and_tags_and_counts_no_more_than_its_source() {
         let first = whole(&log, 0..200);
         assert!(first.count.unwrap().abs_diff(first.bytes.len() as u64) < 200, "{:?}", first.count);
     }
+}
+
+#[test]
+fn a_batch_of_a_transaction_is_expanded_so_that_a_copy_can_stop_before_it() {
+    let (_dir, log) = new_log();
+    let random = &mut Random::new(2);
+    log.follow_catalog(&Numbers::new(2, [(1, Offset(0))], [], 0));
+    for transaction in [0, 1] {
+        let records = Sample::random(random, transaction, 200, ZSTD).compressed.unwrap();
+        let origin = Origin { producer: None, transaction, keeps_times: true };
+        let mut results = log.append_with(&mut WriteBuffer::default(), |group| {
+            group.add_storable(&records, origin);
+        });
+        results.remove(0).unwrap();
+    }
+    let mut frames = whole(&log, 0..400);
+    assert_eq!(offsets_of_batches(&frames), [0]);
+    assert!(frames.stop_at_transaction(1));
+    let first = whole(&log, 0..200);
+    assert!(frames.next == first.next && frames.bytes == first.bytes);
+    let count = first.count.unwrap();
+    assert!((count / 2..=count).contains(&frames.count.unwrap()), "{:?} of {count}", frames.count);
 }
 
 #[test]
