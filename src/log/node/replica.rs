@@ -79,6 +79,7 @@ pub(crate) use self::snapshot::LogCopy;
 pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};
 use crate::locks::{Mutex, MutexGuard};
 pub(crate) use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName, Recovery};
 use crate::log::catalog::{Catalog, LogEntry, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
@@ -272,7 +273,7 @@ impl Replica {
         let _applier = self.applier.lock();
         self.fail(LogError::Closed);
         let logs = Vec::from_iter(self.state().logs.values().cloned());
-        let closed = logs.iter().map(|log| log.stop()).fold(Ok(()), Result::and);
+        let closed = overlap_syncs(&logs, |log| log.stop());
         self.wal.close().and(checkpointed).and(closed)
     }
 }

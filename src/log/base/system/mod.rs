@@ -5,6 +5,7 @@
 pub(in crate::log) mod dir;
 pub mod fs;
 pub(in crate::log) mod mmap;
+pub(in crate::log) mod overlap;
 pub(in crate::log) mod quota;
 #[cfg(feature = "program")]
 pub(in crate::log) mod rewriting;

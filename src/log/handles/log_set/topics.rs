@@ -3,17 +3,10 @@
 //! The ids of new logs are marked as deleted before their directories are made, and the write that lists the logs drops
 //! the marks. So after a crash, the next start removes the directories.
 
-use std::panic::resume_unwind;
-use std::thread;
-
 use super::LogSet;
-use crate::locks::Mutex;
+use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::types::{LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Change, LogEntry, TopicChange};
-
-/// Directories are made by several threads, so that their syncs overlap: one for so many logs, up to a limit.
-const LOGS_PER_THREAD: usize = 32;
-const MAX_THREADS: usize = 8;
 
 impl LogSet {
     /// Changes a topic durably. Other processes may use the directory meanwhile, but none may write a log to delete.
@@ -79,22 +72,6 @@ impl LogSet {
         &self,
         logs: Vec<((&LogName, LogId), Offset)>,
     ) -> Result<(), LogError> {
-        let n_threads = logs.len().div_ceil(LOGS_PER_THREAD).min(MAX_THREADS);
-        let waiting = Mutex::new(logs);
-        let take_next = || waiting.lock().pop();
-        let work = || {
-            while let Some((log, start)) = take_next() {
-                self.create_directory(log, start).inspect_err(|_| waiting.lock().clear())?;
-            }
-            Ok(())
-        };
-        thread::scope(|scope| {
-            // At the limit of threads, those that have started do all the work.
-            let spawn = |_| thread::Builder::new().spawn_scoped(scope, work).ok();
-            let helpers = Vec::from_iter((1..n_threads).map_while(spawn));
-            let own = work();
-            let joined = helpers.into_iter().map(|helper| helper.join());
-            joined.map(|it| it.unwrap_or_else(|panic| resume_unwind(panic))).fold(own, Result::and)
-        })
+        overlap_syncs(&logs, |&(log, start)| self.create_directory(log, start))
     }
 }

@@ -13,7 +13,7 @@ use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogReader,
-    LogSettings, Release, TopicChange,
+    LogSettings, Release, TopicChange, overlap_syncs,
 };
 use crate::service::standalone::local::slot::{Slot, SlotOwner};
 use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};
@@ -249,12 +249,11 @@ impl Slots {
     pub(super) fn close(&self) -> Result<(), LogError> {
         self.save_missing_bounds();
         let named = self.named.lock().take().unwrap_or_default();
-        let close = |slot: &Arc<Slot>| {
+        let slots = Vec::from_iter([&self.default].into_iter().chain(named.values()));
+        let closed = overlap_syncs(&slots, |slot| {
             slot.end(LogError::Closed);
             slot.close()
-        };
-        let slots = [&self.default].into_iter().chain(named.values());
-        let closed = slots.map(close).fold(Ok(()), Result::and);
+        });
         self.directory.served.close();
         closed
     }
