@@ -6,10 +6,10 @@
 
 use std::thread::available_parallelism;
 
-/// That many tasks still read or decompress more than a network carries.
+/// The most tasks of one kind, however many cores there are.
 const MAX_PERMITS: usize = 16;
 
-/// The permits for one kind of task, of which `per_core` keep a core busy.
+/// The number of permits for one kind of task. `per_core` is how many such tasks it takes to keep one core busy.
 pub(in crate::server) fn n_permits(per_core: usize) -> usize {
     n_permits_on(available_parallelism().map_or(2, usize::from), per_core)
 }

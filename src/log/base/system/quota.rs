@@ -1,7 +1,7 @@
 //! Bounds what all logs of a process take of one resource together, however many of them are open.
 //!
-//! It is for things that only make a log faster, so nobody waits for a quota. Threads that take the last of it at the
-//! same time may exceed it a little.
+//! It is for things that only make a log faster: a log that finds the quota used up does without, and never waits.
+//! Threads that take the last of it at the same time may exceed it a little.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

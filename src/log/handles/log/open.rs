@@ -28,7 +28,7 @@ use crate::log::single::writing::writer::{self, ResumePoint, Role, Writer};
 /// How many bytes of a store recovery reads between two reports to the observer.
 const BYTES_BETWEEN_REPORTS: u64 = 4 << 20;
 
-/// Who syncs the names that a log has when it is opened.
+/// Whether opening a log has to sync its names, which are the directory entries of its folder and its files.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Names {
     /// The caller doesn't know, so opening syncs them.

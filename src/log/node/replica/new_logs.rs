@@ -1,8 +1,8 @@
 //! Creates the logs of a node without a sync, so that a topic of many partitions doesn't hold up the applier.
 //!
-//! A log is *new* until the durable checkpoint lists it. A power cut may take any of its names: the folder `logs/`, its
-//! directory, or its first files. That loses nothing, because a start removes the logs that the checkpoint doesn't
-//! list, and the WAL creates them again.
+//! A log is *new* until the durable checkpoint lists it. A power cut may take any of its names, that is, the directory
+//! entries of `logs/`, of its own directory, or of its first files. That loses nothing, because a start removes the
+//! logs that the checkpoint doesn't list, and the WAL creates them again.
 //!
 //! Only the names that are created here wait for a checkpoint. All of them exist before the log enters the node's
 //! state, so no checkpoint can miss one. Whatever changes the directory later, such as starting the next segment, syncs

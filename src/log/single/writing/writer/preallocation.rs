@@ -7,6 +7,7 @@
 //!
 //! Errors are ignored here: if something is wrong, the write that needs the space reports it.
 
+use super::Role;
 use crate::log::base::system::fs::{self, StorageFile};
 use crate::log::base::system::quota::{Quota, Share};
 
@@ -21,6 +22,9 @@ const FREE_SPACE_DIVISOR: u64 = 64;
 
 /// The bytes that all logs of the process reserve ahead of their records.
 static RESERVED_BYTES: Quota = Quota::new(1 << 30);
+
+/// A node's WAL has a quota of its own, since idle logs keep their shares, and every append waits for the WAL.
+static WAL_RESERVED_BYTES: Quota = Quota::new(1 << 30);
 
 /// A call takes at most one in this many of the bytes that are left of that quota. Each gives its log's last share back
 /// first, so the shares of busy logs become equal.
@@ -63,13 +67,14 @@ pub(super) struct Preallocation {
 
 impl Preallocation {
     /// A store whose file and blocks end at `position`.
-    pub(super) fn none(position: u64) -> Self {
+    pub(super) fn none(position: u64, role: Role) -> Self {
+        let quota = if role == Role::Member { &WAL_RESERVED_BYTES } else { &RESERVED_BYTES };
         Preallocation {
             zeroed: position,
             reserved: position,
             n_synced_writes: 0,
             n_written_bytes: 0,
-            share: RESERVED_BYTES.share(),
+            share: quota.share(),
         }
     }
 
@@ -100,15 +105,14 @@ impl Preallocation {
         if n_before < MIN_RESERVING_BYTES || needed <= self.reserved || needed > end {
             return;
         }
-        if store.keeps_unused_blocks() {
-            return;
-        }
-        let spare_bytes = store.available_bytes().unwrap_or(u64::MAX) / FREE_SPACE_DIVISOR;
+
         self.share.clear();
         let share_bytes = self.share.available() / QUOTA_DIVISOR;
-        if share_bytes < MIN_SHARE_BYTES {
+        if share_bytes < MIN_SHARE_BYTES || store.keeps_unused_blocks() {
             return;
         }
+
+        let spare_bytes = store.available_bytes().unwrap_or(u64::MAX) / FREE_SPACE_DIVISOR;
         let ahead_bytes = n_before.min(MAX_RESERVED_BYTES).min(spare_bytes).min(share_bytes);
         let to = (needed + ahead_bytes).min(end);
         self.reserved = to;
@@ -181,7 +185,8 @@ mod tests {
             return;
         }
         let busy_log = || {
-            let mut log = Preallocation { share: QUOTA.share(), ..Preallocation::none(0) };
+            let mut log = Preallocation::none(0, Role::Standalone);
+            log.share = QUOTA.share();
             for position in [0, MIN_RESERVING_BYTES] {
                 log.reserve(&*store, position, MIN_RESERVING_BYTES, u64::MAX);
             }
