@@ -96,16 +96,21 @@ impl Successor {
     }
 }
 
-/// Adds a cursor. Of two with the same name, the lower offset wins with its note, and a hold of either stays.
+/// Adds a cursor. Of two with the same name, the lower offset wins with its note, and a hold of either stays. But a
+/// foreign cursor doesn't move the group of its name, since it was set by somebody who may not use that group.
 fn merge(cursors: &mut Cursors, new: Cursor) {
     let Some(old) = cursors.get_mut(&new.name) else {
         cursors.insert(new.name.clone(), new);
         return;
     };
+    let outranks =
+        |own: &Cursor, other: &Cursor| own.is_group && !own.is_foreign && other.is_foreign;
+    let wins = outranks(&new, old) || (new.offset < old.offset && !outranks(old, &new));
+
     old.hold |= new.hold;
     old.is_group |= new.is_group;
     old.is_foreign &= new.is_foreign;
-    if new.offset < old.offset {
+    if wins {
         old.offset = new.offset;
         old.note = new.note;
     }

@@ -50,6 +50,16 @@ fn in_a_topic_that_keeps_its_offsets_the_lower_one_wins_and_a_hold_stays() {
 }
 
 #[test]
+fn somebody_who_may_not_use_a_group_cannot_move_it_with_a_cursor_of_its_name() {
+    let foreign = |name| Cursor { is_group: false, is_foreign: true, ..group(name, 20) };
+    let live = entry(0, &[group("live", 90), foreign("restored")]);
+    let backup = [foreign("live"), group("restored", 40)];
+    let merged = Successor::merge_cursors(&[successor(0, &backup, true)], &[&live], &[]);
+    assert_eq!(offsets(&merged, "live"), [Some(90)]);
+    assert_eq!(offsets(&merged, "restored"), [Some(40)]);
+}
+
+#[test]
 fn in_a_topic_that_was_created_again_each_reader_gets_all_live_records_in_every_partition() {
     let live = entry(0, &[group("both", 3), group("late", 95)]);
     let successors =
