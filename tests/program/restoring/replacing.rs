@@ -140,7 +140,7 @@ fn a_mistaken_compaction_is_undone() {
     until("the topic is compacted", || (read(&scene).len() == 20).then_some(()));
     let in_vain = scene.restore("t --replace");
     assert!(in_vain.stderr.contains("--no-compact"), "{}", in_vain.stderr);
-    assert_eq!(document(in_vain)["unchanged_topics"], json!(["t"]));
+    assert_rejected(&in_vain, "backup_mismatch");
     scene.restore("t --replace --no-compact").success();
     assert_eq!(read(&scene), all);
 }

@@ -102,6 +102,8 @@ impl<'a> Topic<'a> {
         if !self.keeps_offsets() {
             return Ok(true);
         }
+
+        let mut is_compacted_since = false;
         for (source, live) in self.sources.iter().zip(&mut self.live) {
             let mut reader = self.backup.read(|dir| source.open(dir, None))?;
             let mut rest = source.offsets().start..source.end.min(live.readable.end);
@@ -114,8 +116,18 @@ impl<'a> Topic<'a> {
                 if merged.n_filled > 0 && !is_superseded {
                     return Ok(true);
                 }
+                is_compacted_since |= merged.n_filled > 0 && !source.entry.settings.compact;
                 rest.start = merged.head.end;
             }
+        }
+
+        if is_compacted_since {
+            let message = format!(
+                "topic {} lacks only records that compaction has removed since the backup, and would remove again",
+                self.name
+            );
+            let hint = "add --no-compact to restore them, and to turn compaction off";
+            return Err(Failure::new(Exit::Precondition, "backup_mismatch", message).hint(hint));
         }
         Ok(false)
     }
