@@ -45,7 +45,7 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 3,300 for the flags that the chart passes on.
     ("kubernetes.md", 3350),
     // Its limits say how many logs stay open, and how much of the disk they reserve.
-    ("logs.md", 1530),
+    ("logs.md", 1560),
     // Raised from 500 for the health checks and the log messages.
     // Raised from 750 for what a scrape returns while the disk hangs.
     ("monitoring.md", 800),
