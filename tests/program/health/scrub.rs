@@ -172,13 +172,15 @@ async fn a_flipped_bit_on_a_follower_is_reported_in_each_kind_of_segment_and_aft
         async || json(&servers, leader, "cluster status").await["rollback"]["new_formats"] == true;
     until("the leader knows its peer", async || knows_peer().await.then_some(())).await;
     let mut producer = Connection::to(&servers.kafka[leader]);
-    for (topic, flags, batch) in [
-        ("plain", "", &plain),
-        ("stored", " --compress", &stored),
-        ("packed", " --compress --segment-bytes 1KiB", &plain),
+    // Half of the records are too few for a stored batch, so each gets a frame of its own.
+    let halves = [&Batch::of(&records[..50]), &Batch::of(&records[50..])];
+    for (topic, flags, batches) in [
+        ("plain", "", &halves[..]),
+        ("stored", " --compress", &[&stored][..]),
+        ("packed", " --compress --segment-bytes 1KiB", &[&plain][..]),
     ] {
         servers.run(leader, &format!("topics create {topic}{flags}")).await.expect("a topic");
-        for _ in 0..2 {
+        for batch in batches.repeat(2) {
             producer.produce(topic, &batch.encode()).expect("stored");
         }
         servers.wait_for_status(follower, &format!("/v1/logs/{topic}/records/199"), 200).await;
