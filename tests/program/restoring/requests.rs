@@ -266,7 +266,8 @@ fn the_packs_of_many_chunks_are_merged() {
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn nodes_merge_only_the_packs_that_their_checkpoint_covers() {
-    assert_packs_are_merged(Scene::cluster());
+    // Each request is sent only once, so a busy machine must not change the leader.
+    assert_packs_are_merged(Scene::cluster_with(&["--election-timeout=4s"]));
 }
 
 /// The command checks the disks first, but other clients may fill them meanwhile.
