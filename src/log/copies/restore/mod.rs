@@ -19,6 +19,7 @@ mod chunk;
 pub(crate) mod live;
 #[cfg(feature = "program")]
 pub(crate) mod newer;
+mod restored_log;
 #[cfg(feature = "program")]
 pub(crate) mod retained;
 #[cfg(feature = "program")]
@@ -27,5 +28,6 @@ mod step;
 mod swap;
 
 pub(crate) use chunk::{Chunk, ChunkHead};
-pub(crate) use step::{RestoreStep, RestoredLog};
+pub(crate) use restored_log::RestoredLog;
+pub(crate) use step::RestoreStep;
 pub(crate) use swap::{CopiedLog, MAX_PAUSE, Swap};

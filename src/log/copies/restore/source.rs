@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use super::chunk::{ChunkHead, UNSYNCED};
-use super::step::RestoredLog;
+use super::restored_log::RestoredLog;
 use crate::log::base::format::frame::{self, MAX_OVERHEAD_BYTES, Stamp};
 use crate::log::base::format::pack::split_frame;
 use crate::log::base::format::record::{RecordRef, TYPE_LOST};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::step::RestoredLog;
+use super::restored_log::RestoredLog;
 use crate::log::base::types::{CatalogError, Offset};
 use crate::log::catalog::{Change, LogEntry, Successor};
 

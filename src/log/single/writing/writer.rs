@@ -147,7 +147,7 @@ impl Writer {
             files: active.files()?,
             active,
             position: resume.extent.end,
-            preallocation: Preallocation::none(resume.extent.end, role),
+            preallocation: Preallocation::none(resume.extent.end, role == Role::Member),
             index_len: resume.index_len,
             next,
             synced: next,

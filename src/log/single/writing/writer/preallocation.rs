@@ -7,7 +7,6 @@
 //!
 //! Errors are ignored here: if something is wrong, the write that needs the space reports it.
 
-use super::Role;
 use crate::log::base::system::fs::{self, StorageFile};
 use crate::log::base::system::quota::{Quota, Share};
 
@@ -67,8 +66,8 @@ pub(super) struct Preallocation {
 
 impl Preallocation {
     /// A store whose file and blocks end at `position`.
-    pub(super) fn none(position: u64, role: Role) -> Self {
-        let quota = if role == Role::Member { &WAL_RESERVED_BYTES } else { &RESERVED_BYTES };
+    pub(super) fn none(position: u64, is_wal: bool) -> Self {
+        let quota = if is_wal { &WAL_RESERVED_BYTES } else { &RESERVED_BYTES };
         Preallocation {
             zeroed: position,
             reserved: position,
@@ -185,7 +184,7 @@ mod tests {
             return;
         }
         let busy_log = || {
-            let mut log = Preallocation::none(0, Role::Standalone);
+            let mut log = Preallocation::none(0, false);
             log.share = QUOTA.share();
             for position in [0, MIN_RESERVING_BYTES] {
                 log.reserve(&*store, position, MIN_RESERVING_BYTES, u64::MAX);
