@@ -29,7 +29,8 @@ impl Sent {
         let record = |number: usize| Record {
             timestamp: 1_700_000_000_000 + offset + random.i64(0..1000),
             key: random.bool().then(|| vec![b'k'; number % 2]),
-            value: (!number.is_multiple_of(9)).then(|| format!("{:x<150}", random.u128(..)).into_bytes()),
+            value: (!number.is_multiple_of(9))
+                .then(|| format!("{:x<150}", random.u128(..)).into_bytes()),
             headers: (0..number % 3)
                 .map(|n| ("h".repeat(n), random.bool().then(Vec::new)))
                 .collect(),
