@@ -31,7 +31,7 @@ openraft::declare_raft_types!(
 pub(crate) enum Data {
     Entry(EntryKind, Bytes),
     /// Stands for data that is left in the WAL, because openraft needs only the entry's ID, or because it is damaged.
-    /// It is never stored, sent or applied.
+    /// This placeholder is never stored, sent or applied.
     Unread,
 }
 

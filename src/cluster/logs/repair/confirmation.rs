@@ -18,14 +18,14 @@ use crate::wire::peers::FramesRequest;
 /// What a peer has at the offset of a claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
-    /// It serves a record with this tag.
+    /// The peer serves a record with this tag.
     Served(u64),
-    /// It has a record with this tag in a segment that it withholds.
+    /// The peer has a record with this tag in a segment that it withholds.
     Withheld(u64),
-    /// Its compaction has removed the record.
+    /// The peer's compaction has removed the record.
     Removed,
     Lost,
-    /// It doesn't respond, or lags.
+    /// The peer doesn't respond, or lags.
     Unknown,
 }
 

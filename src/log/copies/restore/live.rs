@@ -22,7 +22,7 @@ pub(crate) type Part = (ChunkHead, Vec<u8>);
 
 /// What it takes to turn the frames of one live log into chunks.
 pub(crate) struct Conversion {
-    /// They have to be read after the stable offset, so that they have decided all records below it.
+    /// The outcomes have to be read after the stable offset, so that they cover all records below it.
     pub(crate) outcomes: SourceOutcomes,
     pub(crate) baseline: Option<Baseline>,
     /// Whether all chunks get a count, even those of plain frames.
