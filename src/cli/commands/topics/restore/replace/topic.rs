@@ -193,8 +193,8 @@ impl<'a> Topic<'a> {
     /// The number of offsets that the first pass goes through.
     pub(super) fn n_offsets(&self) -> u64 {
         let planned = self.logs.iter().map(|sent| sent.log.offsets.clone());
-        let behind =
-            self.live.iter().filter(|_| !self.keeps_offsets()).map(|log| log.readable.clone());
+        let appended = if self.keeps_offsets() { &[] } else { self.live.as_slice() };
+        let behind = appended.iter().map(|log| log.readable.clone());
         planned.chain(behind).map(|offsets| offsets.end.since(offsets.start)).sum()
     }
 
@@ -297,7 +297,9 @@ impl<'a> Topic<'a> {
             live.advance(head.end, &live_frames);
             bar.inc(head.end.since(head.start));
             // From the live log's start on, that log knows how the backup's open transactions have ended.
-            if let Some(reader) = reader.as_ref().filter(|_| head.end <= live.found.lowest) {
+            if head.end <= live.found.lowest
+                && let Some(reader) = &reader
+            {
                 sent.tally.n_undecided = reader.tally.n_undecided;
             }
         }
