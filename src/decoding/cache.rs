@@ -135,6 +135,13 @@ impl Cache {
     }
 }
 
+/// Fails if the records of an Avro schema couldn't be decoded. Each text comes after those that it uses.
+pub(crate) fn check_avro_compiles<'a>(texts: impl Iterator<Item = &'a str>) -> Result<()> {
+    let definitions = Vec::from_iter(texts.map(Definition::from));
+    let texts = Vec::from_iter(definitions.iter().map(|definition| ("", definition)));
+    Cache::default().compile(texts, &mut Vec::new()).map(drop)
+}
+
 fn address(definition: &Definition) -> usize {
     std::ptr::from_ref(definition).addr()
 }

@@ -36,6 +36,13 @@ impl Definition {
     }
 }
 
+impl From<&str> for Definition {
+    /// An Avro schema without references.
+    fn from(text: &str) -> Definition {
+        Definition { schema: text.to_owned(), schema_type: None, references: None }
+    }
+}
+
 impl Reference {
     /// The subject with its context. Unless it names one, that is the context of the subject `user`.
     pub(crate) fn subject_for(&self, user: &str) -> String {

@@ -18,7 +18,7 @@ const MAX_NAME_BYTES: usize = 1024;
 const MAX_LOOKUPS: usize = 20_000_000;
 const LOOKUP_BYTES: usize = 32;
 
-pub(super) fn check_name(n_bytes: usize) -> Result<()> {
+pub(crate) fn check_name(n_bytes: usize) -> Result<()> {
     if n_bytes > MAX_NAME_BYTES {
         let cause = format!("the full name of a type is longer than {MAX_NAME_BYTES} bytes");
         return Err(DecodeError::OverLimit(cause));
@@ -57,7 +57,7 @@ impl ParserMemory {
 }
 
 /// Fails if JSON would take too much memory as a tree of values.
-pub(super) fn check_json_memory(text: &[u8]) -> Result<()> {
+pub(crate) fn check_json_memory(text: &[u8]) -> Result<()> {
     let mut memory = ParserMemory::default();
     Tokens::of(text).try_for_each(|token| {
         // Even the smallest object and array have room for several items.

@@ -29,14 +29,16 @@ mod subjects;
 mod tests;
 mod tokens;
 
+pub(crate) use cache::check_avro_compiles;
 pub(crate) use definition::{Definition, split_context};
 pub(crate) use error::DecodeError;
 pub(crate) use files::{FileSchema, SchemaText};
 pub(crate) use framing::Framed;
 pub(crate) use index::{DEFAULT_TOPIC, SchemaIndex};
-pub(crate) use limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES};
+pub(crate) use limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES, check_json_memory, check_name};
 pub(crate) use reading::{Caveat, Style};
 pub(crate) use record::{Decoded, Embedding, Part};
 pub(crate) use schema_id::SchemaId;
 pub(crate) use side::Side;
 pub(crate) use subjects::{Relation, Subjects};
+pub(crate) use tokens::without_comments;

@@ -76,7 +76,7 @@ fn string_bytes(text: &[u8]) -> usize {
 }
 
 /// Replaces the comments with spaces, so that the lines and columns of errors stay right.
-pub(super) fn without_comments(text: &[u8]) -> Vec<u8> {
+pub(crate) fn without_comments(text: &[u8]) -> Vec<u8> {
     let mut kept = Vec::from_iter(text.iter().map(blank));
     for range in Tokens::of(text) {
         kept[range.clone()].copy_from_slice(&text[range]);
