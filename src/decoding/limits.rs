@@ -28,7 +28,7 @@ pub(crate) fn check_name(n_bytes: usize) -> Result<()> {
 
 /// Bounds the time for linking a schema, which grows with the product of its names and its files.
 #[derive(Default)]
-pub(super) struct Lookups(usize);
+pub(crate) struct Lookups(usize);
 
 impl Lookups {
     pub(super) fn count(&mut self, name: &str, n_files: usize) -> Result<()> {

@@ -6,13 +6,13 @@ use super::error::{Result, invalid};
 
 /// The words, strings and other characters of a text, without its spaces and comments.
 #[derive(Clone)]
-pub(super) struct Tokens<'a> {
+pub(crate) struct Tokens<'a> {
     text: &'a [u8],
     at: usize,
 }
 
 impl<'a> Tokens<'a> {
-    pub(super) const fn of(text: &'a [u8]) -> Tokens<'a> {
+    pub(crate) const fn of(text: &'a [u8]) -> Tokens<'a> {
         Tokens { text, at: 0 }
     }
 

@@ -18,12 +18,12 @@ use crate::decoding::error::{DecodeError, Result, invalid};
 use crate::decoding::limits::check_name;
 
 #[derive(Debug, Default)]
-pub(in crate::decoding) struct ProtoFile {
-    pub(super) package: String,
+pub(crate) struct ProtoFile {
+    pub(crate) package: String,
     pub(super) imports: Vec<Import>,
     pub(super) outer: Scope,
-    pub(super) messages: Vec<Message>,
-    pub(super) enums: Vec<Enum>,
+    pub(crate) messages: Vec<Message>,
+    pub(crate) enums: Vec<Enum>,
     /// Each field that the file adds to a message, after that message.
     pub(super) extensions: Vec<(TypeName, Field)>,
     /// The names that the file uses without defining them, as they are written.
@@ -58,35 +58,37 @@ pub(super) enum TypeName {
 }
 
 #[derive(Debug)]
-pub(super) struct Message {
-    pub(super) full_name: Arc<str>,
+pub(crate) struct Message {
+    pub(crate) full_name: Arc<str>,
     /// Sorted by their numbers.
-    pub(super) fields: Vec<Field>,
+    pub(crate) fields: Vec<Field>,
     /// The numbers of the fields that were removed.
     pub(super) reserved: Vec<Range<i32>>,
     pub(super) nested: Scope,
     pub(super) form: Form,
-    pub(super) is_map_entry: bool,
+    pub(crate) is_map_entry: bool,
     parent: Option<usize>,
 }
 
 #[derive(Debug)]
-pub(super) struct Enum {
-    pub(super) names: BTreeMap<i32, String>,
+pub(crate) struct Enum {
+    pub(crate) full_name: String,
+    pub(crate) names: BTreeMap<i32, String>,
     /// Whether this is `google.protobuf.NullValue`.
     pub(super) is_null: bool,
 }
 
 #[derive(Debug)]
-pub(super) struct Field {
+pub(crate) struct Field {
     /// The name in JSON.
-    pub(super) name: String,
-    pub(super) number: u32,
+    pub(crate) name: String,
+    pub(crate) number: u32,
     pub(super) kind: FieldKind,
-    pub(super) oneof: Option<i32>,
-    pub(super) is_repeated: bool,
+    pub(crate) oneof: Option<i32>,
+    pub(crate) is_repeated: bool,
+    pub(crate) is_required: bool,
     /// Whether its declaration tells a missing value from the default. A message is always told apart.
-    pub(super) is_optional: bool,
+    pub(crate) is_optional: bool,
     pub(super) is_extension: bool,
 }
 
@@ -99,7 +101,7 @@ pub(super) enum FieldKind {
 
 impl ProtoFile {
     /// `name` is for errors.
-    pub(in crate::decoding) fn parse(name: &str, text: &str) -> Result<ProtoFile> {
+    pub(crate) fn parse(name: &str, text: &str) -> Result<ProtoFile> {
         ProtoFile::new(&source::parse(name, text)?)
     }
 
@@ -119,7 +121,7 @@ impl ProtoFile {
         Ok(files)
     }
 
-    pub(super) fn new(descriptor: &FileDescriptorProto) -> Result<ProtoFile> {
+    pub(crate) fn new(descriptor: &FileDescriptorProto) -> Result<ProtoFile> {
         let is_proto3 = match descriptor.syntax() {
             "" | "proto2" => false,
             "proto3" => true,
@@ -162,7 +164,7 @@ impl ProtoFile {
     }
 
     /// Finds a type from inside the message `user`. The innermost declaration counts.
-    fn find_from(&self, user: Option<usize>, name: &str) -> Option<Declared> {
+    pub(super) fn find_from(&self, user: Option<usize>, name: &str) -> Option<Declared> {
         if let Some(full_name) = name.strip_prefix('.') {
             return self.find(full_name);
         }
@@ -186,7 +188,9 @@ impl ProtoFile {
 
     pub(in crate::decoding) fn name_bytes(&self) -> usize {
         let of_messages = self.messages.iter().map(|message| message.full_name.len());
-        of_messages.chain(self.extensions.iter().map(|(_, field)| field.name.len())).sum()
+        let of_enums = self.enums.iter().map(|it| it.full_name.len());
+        let of_extensions = self.extensions.iter().map(|(_, field)| field.name.len());
+        of_messages.chain(of_enums).chain(of_extensions).sum()
     }
 }
 
@@ -204,6 +208,12 @@ impl Message {
             && [key.number, value.number] == [1, 2]
             && !key.is_repeated
             && !value.is_repeated
+    }
+}
+
+impl Field {
+    pub(crate) const fn is_group(&self) -> bool {
+        matches!(self.kind, FieldKind::Group(_))
     }
 }
 
@@ -247,8 +257,9 @@ impl<'a> Builder<'a> {
                 // Of several names for one number, the first counts.
                 names.entry(value.number()).or_insert_with(|| value.name().to_owned());
             }
-            let is_null = self.full_name(parent, descriptor.name())? == "google.protobuf.NullValue";
-            self.file.enums.push(Enum { names, is_null });
+            let full_name = self.full_name(parent, descriptor.name())?;
+            let is_null = full_name == "google.protobuf.NullValue";
+            self.file.enums.push(Enum { full_name, names, is_null });
         }
         Ok(scope)
     }
@@ -339,6 +350,7 @@ impl<'a> Builder<'a> {
             kind,
             oneof: descriptor.oneof_index,
             is_repeated: descriptor.label() == Label::Repeated,
+            is_required: descriptor.label() == Label::Required,
             is_optional: !self.is_proto3
                 || descriptor.oneof_index.is_some()
                 || descriptor.proto3_optional(),
@@ -358,7 +370,7 @@ impl<'a> Builder<'a> {
     }
 }
 
-pub(super) fn qualified(scope: &str, name: &str) -> String {
+pub(crate) fn qualified(scope: &str, name: &str) -> String {
     if scope.is_empty() { name.to_owned() } else { format!("{scope}.{name}") }
 }
 

@@ -24,8 +24,8 @@ pub(super) static BUILT_IN: LazyLock<ProtoSchema> = LazyLock::new(|| {
 type Import<'a> = &'a dyn Fn(&str) -> Result<Option<Arc<ProtoFile>>>;
 
 #[derive(Debug, Default)]
-pub(in crate::decoding) struct ProtoSchema {
-    pub(super) files: Vec<Arc<ProtoFile>>,
+pub(crate) struct ProtoSchema {
+    pub(crate) files: Vec<Arc<ProtoFile>>,
     /// For each file, the file and the declaration of each of its externals.
     links: Vec<Vec<(usize, Declared)>>,
     /// The rank of each file. No file has a higher rank than an earlier one.
@@ -49,14 +49,14 @@ pub(in crate::decoding) enum Rank {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(in crate::decoding) struct MessageId {
-    pub(in crate::decoding) file: usize,
-    pub(super) index: usize,
+pub(crate) struct MessageId {
+    pub(crate) file: usize,
+    pub(crate) index: usize,
 }
 
 /// The type of a field.
 #[derive(Clone, Copy)]
-pub(super) enum Kind<'a> {
+pub(crate) enum Kind<'a> {
     Scalar(Type),
     Enum(&'a Enum),
     Message(MessageId),
@@ -64,7 +64,7 @@ pub(super) enum Kind<'a> {
 
 impl ProtoSchema {
     /// `files` keep their positions, and what they import is added after them.
-    pub(in crate::decoding) fn link(
+    pub(crate) fn link(
         files: Vec<(String, Arc<ProtoFile>)>,
         import: Import<'_>,
     ) -> Result<ProtoSchema> {
@@ -117,7 +117,7 @@ impl ProtoSchema {
         self.ranks.resize(self.files.len(), rank);
         let mut lookups = Lookups::default();
         for user in first..self.files.len() {
-            let links = self.find_externals(user, &mut lookups)?;
+            let links = self.find_externals(user, &self.files[user].externals, &mut lookups)?;
             self.links.push(links);
         }
         (first..self.files.len()).try_for_each(|file| self.add_extensions(file))
@@ -143,7 +143,12 @@ impl ProtoSchema {
         Ok(())
     }
 
-    fn find_externals(&self, user: usize, lookups: &mut Lookups) -> Result<Vec<(usize, Declared)>> {
+    fn find_externals(
+        &self,
+        user: usize,
+        names: &[String],
+        lookups: &mut Lookups,
+    ) -> Result<Vec<(usize, Declared)>> {
         let file = &self.files[user];
         let (visible, missing) = self.visible(user, lookups)?;
         let find = |name: &String| {
@@ -162,7 +167,7 @@ impl ProtoSchema {
                 },
             })
         };
-        file.externals.iter().map(find).collect()
+        names.iter().map(find).collect()
     }
 
     /// The files whose types `user` sees: itself, its imports, and what those pass on with `import public`. Also
@@ -204,7 +209,7 @@ impl ProtoSchema {
     }
 
     /// The file that message indexes refer to.
-    pub(in crate::decoding) const fn root(&self) -> usize {
+    pub(crate) const fn root(&self) -> usize {
         self.root
     }
 
@@ -217,7 +222,7 @@ impl ProtoSchema {
         self.files[file].outer.messages.iter().map(move |&index| MessageId { file, index })
     }
 
-    pub(in crate::decoding) fn find_message(&self, full_name: &str) -> Option<MessageId> {
+    pub(crate) fn find_message(&self, full_name: &str) -> Option<MessageId> {
         self.definitions(full_name).next()
     }
 
@@ -239,16 +244,16 @@ impl ProtoSchema {
         })
     }
 
-    pub(in crate::decoding) fn name(&self, id: MessageId) -> &str {
+    pub(crate) fn name(&self, id: MessageId) -> &str {
         &self.message(id).full_name
     }
 
-    pub(super) fn message(&self, id: MessageId) -> &Message {
+    pub(crate) fn message(&self, id: MessageId) -> &Message {
         &self.files[id.file].messages[id.index]
     }
 
     /// A field or an extension of a message, with its type.
-    pub(super) fn field(&self, id: MessageId, number: u32) -> Result<Option<(&Field, Kind<'_>)>> {
+    pub(crate) fn field(&self, id: MessageId, number: u32) -> Result<Option<(&Field, Kind<'_>)>> {
         if let Some(field) = self.message(id).field(number) {
             return Ok(Some((field, self.kind(id.file, field))));
         }
@@ -261,11 +266,42 @@ impl ProtoSchema {
     }
 
     /// The type of a field that is declared in `file`.
-    pub(super) fn kind(&self, file: usize, field: &Field) -> Kind<'_> {
+    pub(crate) fn kind(&self, file: usize, field: &Field) -> Kind<'_> {
         match field.kind {
             FieldKind::Scalar(scalar) => Kind::Scalar(scalar),
             FieldKind::Named(name) | FieldKind::Group(name) => self.resolve(file, name),
         }
+    }
+
+    /// The fields that a file adds to messages, each after its message.
+    pub(crate) fn extensions_of(&self, file: usize) -> impl Iterator<Item = (MessageId, &Field)> {
+        self.files[file].extensions.iter().filter_map(move |(extended, field)| {
+            let Kind::Message(message) = self.resolve(file, *extended) else { return None };
+            Some((message, field))
+        })
+    }
+
+    /// Whether the schema has the file that it imports by this name.
+    pub(crate) fn has_import(&self, name: &str) -> bool {
+        self.names.get(name).is_some_and(Option::is_some)
+    }
+
+    /// Finds a type by the name that the first file uses for it in `scope`, the full name of a message or the package.
+    pub(crate) fn find_type(
+        &self,
+        scope: &str,
+        name: &str,
+        lookups: &mut Lookups,
+    ) -> Result<Kind<'_>> {
+        let user = match self.files[0].find(scope) {
+            Some(Declared::Message(index)) => Some(index),
+            _ => None,
+        };
+        let (file, declared) = match self.files[0].find_from(user, name) {
+            Some(declared) => (0, declared),
+            None => self.find_externals(0, &[name.to_owned()], lookups)?[0],
+        };
+        Ok(self.resolve(file, TypeName::Local(declared)))
     }
 
     fn resolve(&self, user: usize, name: TypeName) -> Kind<'_> {

@@ -20,7 +20,7 @@ const LEVEL_BYTES: usize = 16;
 /// What `prost` takes for a part of a descriptor. A list with one item has room for four.
 const PART_BYTES: usize = 1024;
 
-pub(super) fn check_text(text: &[u8]) -> Result<()> {
+pub(crate) fn check_text(text: &[u8]) -> Result<()> {
     let mut memory = ParserMemory::default();
     // For each open block, the additional bytes of a token in it.
     let mut surcharges: Vec<usize> = Vec::new();

@@ -15,7 +15,11 @@ mod source;
 mod well_known;
 mod wire;
 
-pub(super) use self::file::ProtoFile;
+pub(crate) use self::file::{Field, ProtoFile, qualified};
 pub(super) use self::indexes::decode_framed;
-pub(super) use self::link::{MessageId, ProtoSchema, Rank};
+pub(super) use self::link::Rank;
+pub(crate) use self::link::{Kind, MessageId, ProtoSchema};
+pub(crate) use self::memory::check_text as check_text_memory;
 pub(super) use self::reader::decode;
+pub(crate) use self::source::{MAX_FIELD_NUMBER, parse as parse_descriptor};
+pub(crate) use self::wire::{Raw, read_tag};

@@ -17,10 +17,10 @@ use crate::decoding::error::{DecodeError, Result, invalid};
 use crate::decoding::json::check_depth;
 use crate::decoding::tokens::{Tokens, blank};
 
-const MAX_FIELD_NUMBER: u32 = (1 << 29) - 1;
+pub(crate) const MAX_FIELD_NUMBER: u32 = (1 << 29) - 1;
 
 /// Some clients register a file as its descriptor in base64, and some registries store it that way.
-pub(super) fn parse(name: &str, text: &str) -> Result<FileDescriptorProto> {
+pub(crate) fn parse(name: &str, text: &str) -> Result<FileDescriptorProto> {
     if let Ok(bytes) = STANDARD.decode(text) {
         memory::check_descriptor(&bytes)?;
         if let Ok(file) = FileDescriptorProto::decode(&*bytes) {

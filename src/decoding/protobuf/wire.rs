@@ -8,9 +8,9 @@ use crate::decoding::json::{Json, check_depth};
 
 /// A value before its type is applied. It is either a number or bytes, and the default of every type has neither.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Raw<'a> {
+pub(crate) struct Raw<'a> {
     pub(super) bits: u64,
-    pub(super) bytes: &'a [u8],
+    pub(crate) bytes: &'a [u8],
 }
 
 fn malformed() -> DecodeError {
@@ -18,7 +18,7 @@ fn malformed() -> DecodeError {
 }
 
 /// Reads the number and the wire type of the next field.
-pub(super) fn read_tag(rest: &mut &[u8]) -> Result<(u32, WireType)> {
+pub(crate) fn read_tag(rest: &mut &[u8]) -> Result<(u32, WireType)> {
     decode_key(rest).map_err(|_| malformed())
 }
 
@@ -33,7 +33,7 @@ pub(super) const fn wire_type(scalar: Type) -> WireType {
 
 impl<'a> Raw<'a> {
     /// Reads the value of the field `number`.
-    pub(super) fn read(
+    pub(crate) fn read(
         rest: &mut &'a [u8],
         number: u32,
         wire_type: WireType,

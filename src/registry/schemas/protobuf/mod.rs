@@ -1,0 +1,144 @@
+//! Protobuf schemas, which clients send as a text or as a descriptor in base64.
+//!
+//! - `resolve` validates a parsed text, and gives its types their full names.
+//! - `compile` makes a descriptor of a text, and `print` a text of a descriptor, since each client reads only one.
+//! - `form` decides which schemas share an id, and `outline` which have the same messages.
+//! - `check` compares a reader with a writer.
+//!
+//! `decoding` parses and links the files, so the records of each valid schema can be decoded.
+
+mod check;
+mod compile;
+mod form;
+mod names;
+mod outline;
+mod print;
+mod resolve;
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use prost_reflect::prost_types::FileDescriptorProto;
+
+use self::names::FILE_NAME;
+use self::outline::outline;
+use super::text::Text;
+use super::verdict::{Incompatibility, SchemaError, Steps};
+use crate::decoding::protobuf::{ProtoFile, ProtoSchema, parse_descriptor};
+
+/// The referenced files, by the names with which they are imported.
+type Imports<'a> = HashMap<&'a str, Arc<ProtoFile>>;
+
+#[derive(Debug)]
+pub(crate) struct ProtobufSchema {
+    /// Its first file is the schema's own.
+    linked: ProtoSchema,
+    /// The text that was sent, or the printed descriptor.
+    text: String,
+    /// The descriptor, if that was sent.
+    descriptor: Option<Vec<u8>>,
+}
+
+impl ProtobufSchema {
+    pub(super) fn parse(text: &str, references: &[Text<'_>]) -> Result<Self, SchemaError> {
+        let imports = parse_imports(references)?;
+        let file = parse_descriptor(FILE_NAME, text)?;
+        if is_empty(&file) {
+            return Err(SchemaError::new("it declares nothing"));
+        }
+        let Ok(descriptor) = STANDARD.decode(text) else {
+            return ProtobufSchema::of_text(text.to_owned(), file, &imports);
+        };
+
+        // A descriptor is valid if its text is, and says the same. So each client can read each valid schema.
+        let linked = link(&file, &imports)?;
+        let text = print::print(&file);
+        drop(file);
+        let printed = parse_descriptor(FILE_NAME, &text)
+            .map_err(SchemaError::from)
+            .and_then(|file| ProtobufSchema::of_text(text, file, &imports))
+            .map_err(|error| error.within("the text of its descriptor"))?;
+        if outline(&printed.linked) != outline(&linked) {
+            return Err(SchemaError::new("no .proto file compiles to this descriptor"));
+        }
+        Ok(ProtobufSchema { descriptor: Some(descriptor), ..printed })
+    }
+
+    fn of_text(
+        text: String,
+        mut file: FileDescriptorProto,
+        imports: &Imports<'_>,
+    ) -> Result<Self, SchemaError> {
+        let linked = link(&file, imports)?;
+        resolve::resolve(&mut file, &linked)?;
+        Ok(ProtobufSchema { linked, text, descriptor: None })
+    }
+
+    pub(super) fn form(&self) -> Vec<u8> {
+        match &self.descriptor {
+            Some(descriptor) => form::of_descriptor(descriptor),
+            None => form::of_text(&self.text),
+        }
+    }
+
+    pub(super) fn check_reads(
+        &self,
+        writer: &Self,
+        steps: &mut Steps,
+    ) -> Result<(), Incompatibility> {
+        check::check_reads(&self.linked, &writer.linked, steps)
+    }
+
+    /// Whether a valid schema is a descriptor. No text that declares something has only the characters of base64.
+    pub(crate) fn is_descriptor(text: &str) -> bool {
+        STANDARD.decode(text).is_ok()
+    }
+
+    /// Is equal for two files that declare the same messages, in order, with the same fields. Their options and imports
+    /// may differ. No id is derived from this.
+    pub(crate) fn messages_form(&self) -> Vec<u8> {
+        outline(&self.linked).into_bytes()
+    }
+
+    /// A text as it was sent, or a descriptor as a text without custom options.
+    pub(crate) fn as_text(&self) -> &str {
+        &self.text
+    }
+
+    /// The descriptor in base64. Fails if that of a text would lack the tags of its fields.
+    pub(crate) fn serialized(&self) -> Result<String, SchemaError> {
+        match &self.descriptor {
+            Some(descriptor) => Ok(STANDARD.encode(descriptor)),
+            None => Ok(STANDARD.encode(compile::compile(&self.text, &self.linked)?)),
+        }
+    }
+}
+
+/// Of two versions of one file, the later one counts, as in decoding.
+fn parse_imports<'a>(references: &[Text<'a>]) -> Result<Imports<'a>, SchemaError> {
+    let mut imports = Imports::new();
+    for Text { name, text } in references {
+        let file = ProtoFile::parse(name, text)
+            .map_err(|error| SchemaError::from(error).within(format!("the reference `{name}`")))?;
+        imports.insert(name, Arc::new(file));
+    }
+    Ok(imports)
+}
+
+fn link(file: &FileDescriptorProto, imports: &Imports<'_>) -> Result<ProtoSchema, SchemaError> {
+    let own = (String::new(), Arc::new(ProtoFile::new(file)?));
+    Ok(ProtoSchema::link(vec![own], &|name| Ok(imports.get(name).cloned()))?)
+}
+
+/// Protobuf skips unknown fields, so many words are the base64 of an empty descriptor.
+fn is_empty(file: &FileDescriptorProto) -> bool {
+    file.syntax.is_none()
+        && file.package.is_none()
+        && file.dependency.is_empty()
+        && file.message_type.is_empty()
+        && file.enum_type.is_empty()
+}
