@@ -186,7 +186,7 @@ impl ProtoFile {
         self.imports.iter().map(|import| &*import.name)
     }
 
-    pub(in crate::decoding) fn name_bytes(&self) -> usize {
+    pub(crate) fn name_bytes(&self) -> usize {
         let of_messages = self.messages.iter().map(|message| message.full_name.len());
         let of_enums = self.enums.iter().map(|it| it.full_name.len());
         let of_extensions = self.extensions.iter().map(|(_, field)| field.name.len());
@@ -195,7 +195,7 @@ impl ProtoFile {
 }
 
 impl Message {
-    pub(super) fn field(&self, number: u32) -> Option<&Field> {
+    pub(crate) fn field(&self, number: u32) -> Option<&Field> {
         let index = self.fields.binary_search_by_key(&number, |field| field.number).ok()?;
         Some(&self.fields[index])
     }

@@ -30,6 +30,9 @@ use super::text::Text;
 use super::verdict::{Incompatibility, SchemaError, Steps};
 use crate::decoding::protobuf::{ProtoFile, ProtoSchema, parse_descriptor};
 
+/// The most memory for the full names of all referenced types.
+const MAX_NAME_BYTES: usize = 16 << 20;
+
 /// The referenced files, by the names with which they are imported.
 type Imports<'a> = HashMap<&'a str, Arc<ProtoFile>>;
 
@@ -121,9 +124,17 @@ impl ProtobufSchema {
 /// Of two versions of one file, the later one counts, as in decoding.
 fn parse_imports<'a>(references: &[Text<'a>]) -> Result<Imports<'a>, SchemaError> {
     let mut imports = Imports::new();
+    let mut name_bytes = 0;
     for Text { name, text } in references {
         let file = ProtoFile::parse(name, text)
             .map_err(|error| SchemaError::from(error).within(format!("the reference `{name}`")))?;
+        // A full name can be a hundred times as long as its declaration.
+        name_bytes += file.name_bytes();
+        if name_bytes > MAX_NAME_BYTES {
+            return Err(SchemaError::new(
+                "the full names of the types in its references are too long",
+            ));
+        }
         imports.insert(name, Arc::new(file));
     }
     Ok(imports)

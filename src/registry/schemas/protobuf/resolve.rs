@@ -20,6 +20,14 @@ type Result<T = ()> = std::result::Result<T, SchemaError>;
 
 /// `file` is the first file of `schema`.
 pub(super) fn resolve(file: &mut FileDescriptorProto, schema: &ProtoSchema) -> Result {
+    for (extended, extension) in schema.extensions_of(0) {
+        if let Some(field) = schema.message(extended).field(extension.number) {
+            let cause =
+                format!("the extension {} has the number of {}", extension.name, field.name);
+            return Err(SchemaError::new(cause));
+        }
+    }
+
     let is_proto3 = file.syntax() == "proto3";
     let mut resolver = Resolver { schema, is_proto3, lookups: Lookups::default(), name_bytes: 0 };
     let package = &schema.files[0].package;

@@ -191,6 +191,7 @@ fn invalid_texts_are_rejected_with_the_cause() {
         ("message M { int32 a = 1; int32 b = 1; }", "two fields with the number 1"),
         ("message M { reserved 1 to 3; int32 a = 3; }", "shop.M.a has the reserved number 3"),
         ("message M { int32 a = 19000; }", "reserved number"),
+        ("message M { int32 a = 1; } extend M { int32 b = 1; }", "[shop.b] has the number of a"),
         ("enum E {}", "has no values"),
         ("enum E { A = 1; }", "begin with 0"),
         ("enum E { A = 0; A = 1; }", "two values of one name"),
@@ -309,6 +310,11 @@ fn hostile_texts_are_bounded_in_memory_and_stack() {
     let long_names =
         format!("syntax = 'proto3'; package {}; message M {{ {fields} }}", "a".repeat(1000));
     assert_invalid(&long_names, "longer than 4 MiB");
+    let messages = String::from_iter((0..200).map(|n| format!("message M{n} {{}}")));
+    let text = &format!("package {}; {messages}", "a".repeat(1000));
+    let error =
+        ProtobufSchema::parse("message M {}", &[Text { name: "a", text }; 100]).unwrap_err();
+    assert!(error.to_string().contains("too long"), "{error}");
 
     let any = "[a/google.protobuf.Any] {".repeat(5000) + &"}".repeat(5000);
     let ranges = String::from_iter((2..2000).map(|n| format!(", {n}")));
