@@ -1,7 +1,7 @@
 //! Validates schemas, gives each its normal form, and checks whether one can read the records of another.
 //!
 //! - `avro`, `protobuf` and `json` do so for one type of schema each.
-//! - `value` and `number` hold the JSON of the first and the last.
+//! - `value` and `number` hold the JSON in which Avro and JSON Schema are written.
 //! - `text` limits the size of a schema with its references.
 //! - `verdict` has the reasons for a rejection, and the bound on the work of a request.
 //!
@@ -55,7 +55,7 @@ impl SchemaType {
 #[derive(Debug)]
 pub(crate) enum Schema {
     Avro(AvroSchema),
-    Protobuf(ProtobufSchema),
+    Protobuf(Box<ProtobufSchema>),
     Json(JsonSchema),
 }
 
@@ -69,7 +69,9 @@ impl Schema {
         check_size(text, references)?;
         match schema_type {
             SchemaType::Avro => AvroSchema::parse(text, references).map(Schema::Avro),
-            SchemaType::Protobuf => ProtobufSchema::parse(text, references).map(Schema::Protobuf),
+            SchemaType::Protobuf => {
+                ProtobufSchema::parse(text, references).map(|it| Schema::Protobuf(it.into()))
+            }
             SchemaType::Json => JsonSchema::parse(text, references).map(Schema::Json),
         }
     }

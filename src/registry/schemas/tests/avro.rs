@@ -88,7 +88,10 @@ fn schemas_that_real_producers_send_are_valid() {
 #[test]
 fn types_resolve_as_the_specification_says() {
     let fixed = |size| json!({"type": "fixed", "name": "F", "size": size});
-    let decimal = |precision, scale| json!({"type": "bytes", "logicalType": "decimal", "precision": precision, "scale": scale});
+    let decimal = |precision, scale| {
+        let bytes = json!({"type": "bytes", "logicalType": "decimal", "scale": scale});
+        with(bytes, "precision", json!(precision))
+    };
     let array = |items| json!({"type": "array", "items": items});
     let with_default = with(enumeration(json!(["A"])), "default", json!("A"));
     assert_verdicts(
