@@ -2,8 +2,8 @@
 //!
 //! Most of it calls what is private to the library, so the library compiles these files as its module `fuzzing`, and
 //! some of them as modules of its log or its server. It does so for tests and with the feature `fuzzing` only. The
-//! targets `decoding` and `linking` compile their layer and their properties themselves, so that this feature needs no
-//! crates for Protobuf. The targets for the server's parsers need the feature `program`, too.
+//! targets `decoding`, `linking` and `schemas` compile their layers and their properties themselves, so that this
+//! feature needs no crates for Protobuf. The targets for the server's parsers need the feature `program`, too.
 //!
 //! `cargo test` plays back all seeds and all cases that were ever found. For the functions that return whether their
 //! input was accepted, it also tries some mutations of the seeds.
@@ -28,6 +28,8 @@ mod passwords;
 mod pattern;
 #[cfg(test)]
 mod playback;
+#[cfg(all(test, feature = "program"))]
+mod schemas;
 mod template;
 
 pub use crate::log::fuzzing::frame;

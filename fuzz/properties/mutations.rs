@@ -101,3 +101,8 @@ fn journals() {
 fn protobuf_files_that_import_each_other() {
     try_mutations("linking", 200, super::decoding::linking);
 }
+
+#[test]
+fn schemas_of_a_registry() {
+    try_mutations("schemas", 300, super::schemas::schemas);
+}
