@@ -1,4 +1,6 @@
 //! Splits the text of a schema into tokens. Protobuf and Java's Avro have the same comments and strings.
+//!
+//! The registry derives the id of a Protobuf text from these tokens, so their boundaries must never change.
 
 use std::ops::Range;
 

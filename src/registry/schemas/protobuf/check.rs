@@ -1,7 +1,8 @@
 //! Checks whether a reader can read the records of a writer. Messages are matched by name, and fields by number.
 //!
 //! Scalars are compatible within the groups of Protobuf's language guide. So a reader may still cut off an integer that
-//! its type can't hold, or fail on `bytes` that it takes for a `string` and that aren't UTF-8.
+//! its type can't hold, or fail on `bytes` that it takes for a `string` and that aren't UTF-8. Like
+//! fields, the values of an enum are known by their numbers, so they may be added, removed and renamed.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::fmt::{self, Display};
@@ -150,8 +151,17 @@ impl<'a> Oneofs<'a> {
             && (ours.is_some() || our_other.is_some())
             && !ours.zip(our_other).is_some_and(|(one, other)| share_oneof(one, other))
         {
-            let reason = format!("only the writer has it in a `oneof` with `{}`", other.name);
-            return Err(Incompatibility::conflict(place, reason));
+            let lacking = |field, kept: &Field| {
+                let reason =
+                    format!("the reader lacks this field of the `oneof` of `{}`", kept.name);
+                Incompatibility::conflict(Place { field, ..place }, reason)
+            };
+            let split = format!("only the writer has it in a `oneof` with `{}`", other.name);
+            return Err(match (ours, our_other) {
+                (None, _) => lacking(theirs, other),
+                (_, None) => lacking(other, theirs),
+                _ => Incompatibility::conflict(place, split),
+            });
         }
         if let Some(oneof) = ours.and_then(|field| field.oneof)
             && let Some(other) = self.of_reader.insert(oneof, theirs)

@@ -80,7 +80,10 @@ fn parse_with_options(text: &str) -> Option<FileDescriptorProto> {
 
 /// A client chooses the fields that it encrypts by their tags, so it must not get a descriptor that has lost them.
 fn check_droppable(options: &str) -> Result<(), SchemaError> {
-    if options.contains("field_meta") && options.contains("tags") {
+    let tokens = Tokens::of(options.as_bytes()).map(|range| &options.as_bytes()[range]);
+    let mut pairs = tokens.clone().zip(tokens.skip(1));
+    let sets_tags = pairs.any(|pair| matches!(pair, (b"tags", b":") | (b".tags", b"=")));
+    if sets_tags && options.contains("field_meta") {
         return Err(SchemaError::new(
             "its options can't be compiled, and without them its fields would lose their tags",
         ));

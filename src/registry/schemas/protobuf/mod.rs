@@ -1,6 +1,6 @@
 //! Protobuf schemas, which clients send as a text or as a descriptor in base64.
 //!
-//! - `resolve` validates a parsed text, and gives its types their full names.
+//! - `resolve` validates a parsed text, and gives its types their full names. `skipped` validates its options.
 //! - `compile` makes a descriptor of a text, and `print` a text of a descriptor, since each client reads only one.
 //! - `form` decides which schemas share an id, and `outline` which have the same messages.
 //! - `check` compares a reader with a writer.
@@ -14,6 +14,7 @@ mod names;
 mod outline;
 mod print;
 mod resolve;
+mod skipped;
 #[cfg(test)]
 mod tests;
 
@@ -76,6 +77,7 @@ impl ProtobufSchema {
         mut file: FileDescriptorProto,
         imports: &Imports<'_>,
     ) -> Result<Self, SchemaError> {
+        skipped::check_skipped(&text)?;
         let linked = link(&file, imports)?;
         resolve::resolve(&mut file, &linked)?;
         Ok(ProtobufSchema { linked, text, descriptor: None })

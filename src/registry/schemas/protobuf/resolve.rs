@@ -32,7 +32,7 @@ pub(super) fn resolve(file: &mut FileDescriptorProto, schema: &ProtoSchema) -> R
     let mut resolver = Resolver { schema, is_proto3, lookups: Lookups::default(), name_bytes: 0 };
     let package = &schema.files[0].package;
     file.message_type.iter_mut().try_for_each(|it| resolver.message(package, it))?;
-    file.enum_type.iter_mut().try_for_each(|it| resolver.enumeration(package, it))?;
+    resolver.enums(package, &mut file.enum_type)?;
     file.extension.iter_mut().try_for_each(|it| resolver.field(package, it))?;
     for method in file.service.iter_mut().flat_map(|service| &mut service.method) {
         for name in method.input_type.iter_mut().chain(&mut method.output_type) {
@@ -66,7 +66,7 @@ impl<'a> Resolver<'a> {
 
         let mut fields = message.field.iter_mut().chain(&mut message.extension);
         fields.try_for_each(|it| self.field(&name, it))?;
-        message.enum_type.iter_mut().try_for_each(|it| self.enumeration(&name, it))?;
+        self.enums(&name, &mut message.enum_type)?;
         message.nested_type.iter_mut().try_for_each(|it| self.message(&name, it))
     }
 
@@ -84,12 +84,22 @@ impl<'a> Resolver<'a> {
         Ok(())
     }
 
+    fn enums(&self, scope: &str, enums: &mut [EnumDescriptorProto]) -> Result {
+        let mut names = HashSet::new();
+        let mut values = enums.iter().flat_map(|it| &it.value);
+        if let Some(value) = values.find(|it| !names.insert(it.name())) {
+            let name = qualified(scope, value.name());
+            return Err(SchemaError::new(format!(
+                "the enum value {name} is defined twice; the enums of one scope share their names"
+            )));
+        }
+        enums.iter_mut().try_for_each(|it| self.enumeration(scope, it))
+    }
+
     fn enumeration(&self, scope: &str, values: &mut EnumDescriptorProto) -> Result {
-        let names = HashSet::<&str>::from_iter(values.value.iter().map(|it| it.name()));
         let fault = match values.value.first() {
             None => Some("has no values"),
             Some(first) if self.is_proto3 && first.number() != 0 => Some("has to begin with 0"),
-            Some(_) if names.len() < values.value.len() => Some("has two values of one name"),
             Some(_) => None,
         };
         if let Some(fault) = fault {

@@ -45,6 +45,9 @@ fn the_forms_never_change() {
     let text = "\u{feff}syntax='proto3'; // Orders.\nmessage M{.M m=1[(a.b)=\"x  y\"];/* */}";
     let form = br#"text syntax = 'proto3' ; message M { .M m = 1 [ ( a.b ) = "x  y" ] ; }"#;
     assert_eq!(valid(text).form(), form);
+    let text = r#"message M{map<bool,M>m=0x1F[a=-1.5e-3,b="a\"b"'c',c={d:[+1]#}];}"#;
+    let form = r#"map < bool , M > m = 0x1F [ a = - 1.5e - 3 , b = "a\"b" 'c' , c = { d : [ + 1 ] # } ] ;"#;
+    assert_eq!(valid(text).form(), format!("text message M {{ {form} }}").as_bytes());
 
     // The file `f` has source information, and a field `a_b` with the JSON name `aB` and a custom option.
     let sent =
@@ -180,6 +183,7 @@ fn the_tags_of_a_field_are_never_dropped() {
     assert!(bytes.windows(9).any(|it| it == b"\x82\x44\x06\x1A\x01A\x1A\x01B"));
     assert!(serialized("(confluent.field_meta) = { tags: 'A', unknown: 1 }").is_err());
     assert!(serialized("(confluent.field_meta).tags = 'A', (list) = [1]").is_err());
+    assert!(serialized("(confluent.field_meta).doc = 'No tags: none.', (list) = [1]").is_ok());
 }
 
 #[test]
@@ -194,7 +198,12 @@ fn invalid_texts_are_rejected_with_the_cause() {
         ("message M { int32 a = 1; } extend M { int32 b = 1; }", "[shop.b] has the number of a"),
         ("enum E {}", "has no values"),
         ("enum E { A = 1; }", "begin with 0"),
-        ("enum E { A = 0; A = 1; }", "two values of one name"),
+        ("enum E { A = 0; } enum F { A = 0; }", "shop.A is defined twice"),
+        ("message M { option deprecated = true int32 a = 1; }", "line 1 has an unexpected `int32`"),
+        ("message M { reserved 5 int32 a = 1; }", "unexpected `int32`"),
+        ("option java_package = 'a' import 'b.proto';", "unexpected `import`"),
+        ("message M { int32 a = 1 [any words]; }", "unexpected `words`"),
+        ("option (a) = { [ }; message X {} option (b) = { ] };", "unexpected `}`"),
         ("enum E { A = 0; } service S { rpc Get(E) returns (E); }", "used as a message"),
     ] {
         assert_invalid(&proto3(body), words);
@@ -245,7 +254,8 @@ fn fields_are_compared_by_their_numbers() {
         ("int32 a = 1; int32 b = 2;", two, "only the reader has it in a `oneof` with `a`"),
         (two, "oneof x { int32 a = 1; } int32 b = 2;", "only the writer"),
         (two, "oneof x { int32 a = 1; } oneof y { int32 b = 2; }", "only the writer"),
-        (two, "oneof x { int32 b = 2; }", "only the writer"),
+        (two, "oneof x { int32 b = 2; }", "`shop.M.a = 1`, the reader lacks"),
+        (two, "oneof x { int32 a = 1; }", "`shop.M.b = 2`, the reader lacks"),
     ] {
         assert_verdict(&schema(writer), &schema(reader), words);
     }
