@@ -87,7 +87,11 @@ fn bad_json_is_rejected_with_a_short_cause() {
 #[test]
 fn references_share_the_limits() {
     let half = json!({"type": "string", "examples": vec![json!({}); 100_000]});
-    let error = parse_with(Json, "{}", &[("a", half.clone()), ("b", half)]).unwrap_err();
+    let text = half.to_string();
+    let references = [r#""int" /*"#, &text].map(|text| Text { name: "a", text });
+    let error = Schema::parse(Avro, &text, &references).unwrap_err().to_string();
+    assert!(error.contains("over 128 MiB"), "{error}");
+    let error = parse_with(Json, &text, &[("a", half)]).unwrap_err();
     assert!(error.contains("over 128 MiB"), "{error}");
     let error = parse_with(Json, "{}", &vec![("a", json!({})); 501]).unwrap_err();
     assert!(error.contains("more than 500 schemas"), "{error}");

@@ -23,6 +23,7 @@ pub(super) fn check_size(text: &str, references: &[Text<'_>]) -> Result<(), Sche
 
 /// The trees of all texts are in memory at once, so they share the limit that decoding has for each.
 pub(super) fn check_memory_of_json(text: &str, references: &[Text<'_>]) -> Result<(), SchemaError> {
-    let all = Vec::from_iter(references.iter().map(|it| it.text).chain([text])).join("\n");
+    // The separator ends a comment that a text has left open.
+    let all = Vec::from_iter(references.iter().map(|it| it.text).chain([text])).join("\n/**/\n");
     Ok(check_json_memory(all.as_bytes())?)
 }

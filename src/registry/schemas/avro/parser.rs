@@ -1,7 +1,7 @@
 //! Validates the texts of an Avro schema, and makes their types and forms.
 //!
 //! A form is the schema's JSON, with one spelling for each name, and with `"string"` for `{"type":"string"}`. It keeps
-//! all other attributes.
+//! all other attributes. Numbers count by their value, since a JavaScript client sends `1.0` as `1`.
 //!
 //! Namespaces may have any characters, and defaults any value, since many schemas in use break the specification there.
 //! `resolution` checks a default when a reader needs it.
@@ -9,12 +9,14 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use super::types::{COMPLEX, Decimal, Field, FullName, Name, PRIMITIVES, Type, TypeId};
+use super::types::{Decimal, Field, FullName, Name, PRIMITIVES, Type, TypeId};
 use crate::decoding::{check_name, without_comments};
 use crate::registry::schemas::value::{Object, Value};
 use crate::registry::schemas::verdict::SchemaError;
 
 type Result<T> = std::result::Result<T, SchemaError>;
+
+const COMPLEX: [&str; 6] = ["array", "map", "record", "error", "enum", "fixed"];
 
 #[derive(Default)]
 pub(super) struct Parser {
@@ -93,7 +95,10 @@ impl Parser {
                 if object.len() == 1 {
                     return Ok((id, name));
                 }
-                form.insert("type".into(), name);
+                // Here, the short form of a name such as `shop.map` would mean something else.
+                if !COMPLEX.contains(&name.as_str().unwrap_or_default()) {
+                    form.insert("type".into(), name);
+                }
                 id
             }
         };

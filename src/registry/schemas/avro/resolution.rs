@@ -166,25 +166,35 @@ impl<'a> Resolution<'a> {
                 Ok(())
             }
             (Type::Record { fields, .. }, Type::Record { by_name, .. }) => {
-                fields.iter().try_for_each(|field| self.compare_field(field, by_name))
+                let mut taken = HashSet::new();
+                fields.iter().try_for_each(|field| self.compare_field(field, by_name, &mut taken))
             }
             _ => Ok(()),
         }
     }
 
-    fn compare_field(&mut self, field: &'a Field, written: &FieldsByName) -> Result<()> {
+    /// `taken` has the writer's fields that earlier fields of the reader have matched.
+    fn compare_field(
+        &mut self,
+        field: &'a Field,
+        written: &FieldsByName,
+        taken: &mut HashSet<&'a str>,
+    ) -> Result<()> {
         self.place.field = Some(&field.name);
         for name in [&field.name].into_iter().chain(&field.aliases) {
             self.steps.take_text(name.len(), self.place)?;
             if let Some(writer) = written.get(name) {
+                if !taken.insert(name) {
+                    let reason = format!(
+                        "two fields have the name or alias `{name}`, and only one gets its value"
+                    );
+                    return Err(Incompatibility::undecided(self.place, reason));
+                }
                 return self.resolve(field.type_id, *writer);
             }
         }
-        if let Type::Union(branches) = &self.readers[field.type_id] {
-            self.steps.take(branches.len(), self.place)?;
-        }
         let fault = match &field.default {
-            Some(default) if self.is_of_type(default, field.type_id) => return Ok(()),
+            Some(default) if self.is_of_type(default, field.type_id)? => return Ok(()),
             Some(default) => {
                 format!("the reader's default {default} doesn't have the field's type")
             }
@@ -193,26 +203,58 @@ impl<'a> Resolution<'a> {
         self.conflict(format!("the writer lacks this field, and {fault}"))
     }
 
-    /// Whether a default fits a type of the reader, without looking into arrays and objects. Since Avro 1.12, it may
-    /// fit any branch of a union.
-    fn is_of_type(&self, value: &Value, id: TypeId) -> bool {
-        let reader = &self.readers[id];
-        match (reader, reader.kind(), value) {
-            (Type::Union(branches), ..) => branches.iter().any(|it| self.is_of_type(value, *it)),
-            (Type::Enum { symbols, .. }, ..) => symbols.binary_search(value).is_ok(),
-            (_, "int", _) => value.as_integer().is_some_and(|it| i32::try_from(it).is_ok()),
-            (_, "long", _) => value.as_integer().is_some_and(|it| i64::try_from(it).is_ok()),
-            // Java writes the numbers that JSON lacks as strings.
-            (_, "float" | "double", Value::String(text)) => {
-                ["NaN", "Infinity", "-Infinity"].contains(&&**text)
+    /// Whether a default fits a type of the reader. Since Avro 1.12, it may fit any branch of a union.
+    fn is_of_type(&mut self, value: &Value, id: TypeId) -> Result<bool> {
+        self.steps.take_text(value.size(), self.place)?;
+        let mut parts = Vec::new();
+        match (&self.readers[id], value) {
+            (Type::Union(branches), _) => {
+                for branch in branches {
+                    if self.is_of_type(value, *branch)? {
+                        return Ok(true);
+                    }
+                }
+                return Ok(false);
             }
-            (_, "null", Value::Null)
-            | (_, "boolean", Value::Bool(_))
-            | (_, "float" | "double", Value::Number(_))
-            | (_, "string" | "bytes" | "fixed", Value::String(_))
-            | (_, "array", Value::Array(_))
-            | (_, "map" | "record", Value::Object(_)) => true,
-            _ => false,
+            (Type::Array(id), Value::Array(items)) => {
+                parts.extend(items.iter().map(|it| (it, *id)))
+            }
+            (Type::Map(id), Value::Object(map)) => parts.extend(map.values().map(|it| (it, *id))),
+            (Type::Record { fields, .. }, Value::Object(object)) => {
+                self.steps.take(fields.len(), self.place)?;
+                for field in fields {
+                    match object.get(&field.name) {
+                        Some(part) => parts.push((part, field.type_id)),
+                        None if field.default.is_some() => {}
+                        None => return Ok(false),
+                    }
+                }
+            }
+            (other, _) => return Ok(is_scalar_of(other, value)),
         }
+        for (part, id) in parts {
+            if !self.is_of_type(part, id)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+fn is_scalar_of(scalar: &Type, value: &Value) -> bool {
+    match (scalar, scalar.kind(), value) {
+        (Type::Enum { symbols, .. }, ..) => symbols.binary_search(value).is_ok(),
+        (Type::Fixed { size, .. }, _, Value::String(text)) => text.chars().count() as i128 == *size,
+        (_, "int", _) => value.as_integer().is_some_and(|it| i32::try_from(it).is_ok()),
+        (_, "long", _) => value.as_integer().is_some_and(|it| i64::try_from(it).is_ok()),
+        // Java writes the numbers that JSON lacks as strings.
+        (_, "float" | "double", Value::String(text)) => {
+            ["NaN", "Infinity", "-Infinity"].contains(&&**text)
+        }
+        (_, "null", Value::Null)
+        | (_, "boolean", Value::Bool(_))
+        | (_, "float" | "double", Value::Number(_))
+        | (_, "string" | "bytes", Value::String(_)) => true,
+        _ => false,
     }
 }

@@ -13,8 +13,6 @@ pub(super) type FieldsByName = HashMap<Arc<str>, TypeId>;
 pub(super) const PRIMITIVES: [&str; 8] =
     ["null", "boolean", "int", "long", "float", "double", "bytes", "string"];
 
-pub(super) const COMPLEX: [&str; 6] = ["array", "map", "record", "error", "enum", "fixed"];
-
 #[derive(Debug)]
 pub(super) enum Type {
     /// One of [`PRIMITIVES`]. Only `bytes` can be a decimal.
@@ -115,7 +113,7 @@ impl FullName {
     /// The one way in which a form writes this name in `namespace`. With full names throughout, a form could be
     /// hundreds of times as long as its text.
     pub(super) fn relative_to(&self, namespace: &Arc<str>) -> Value {
-        if self.namespace == *namespace && !COMPLEX.contains(&&*self.simple) {
+        if self.namespace == *namespace {
             return Value::String(Arc::clone(&self.simple));
         }
         Value::String(format!("{}.{}", self.namespace, self.simple).into())

@@ -149,8 +149,10 @@ impl<'a> Inclusion<'a> {
 
     fn reject(&self, at: NodeId, case: &Case<'_>, cause: &str) -> Result<()> {
         let reason = if case.ids.is_empty() {
-            "the writer allows any value here, and the reader doesn't. If this is a new \
-             property, the writer's object needs `additionalProperties` set to false"
+            "the writer allows any value here, and the reader doesn't. An object that allows \
+             additional properties can gain one under the level FORWARD, or lose one under \
+             BACKWARD. To close it, register it once under NONE with `additionalProperties` set to \
+             false"
                 .to_owned()
         } else {
             format!("the reader's {cause} rejects {case} that the writer allows")

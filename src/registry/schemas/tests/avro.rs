@@ -46,6 +46,15 @@ fn the_form_is_fixed() {
 }
 
 #[test]
+fn a_form_does_not_repeat_a_namespace() {
+    let name = format!("{}.map", "n".repeat(1000));
+    let fields =
+        json!([{"name": "a", "type": "map"}, {"name": "b", "type": {"type": name, "x": 1}}]);
+    let text = with(record(&name, fields), "aliases", json!(vec!["map"; 100])).to_string();
+    assert_eq!(form(Avro, &text), text);
+}
+
+#[test]
 fn an_invalid_schema_names_its_fault() {
     let twice = json!([{"name": "f", "type": "int"}, {"name": "f", "type": "int"}]);
     assert_invalid(
@@ -131,6 +140,10 @@ fn types_resolve_as_the_specification_says() {
 fn records_match_by_name_or_alias() {
     let empty = |name| record(name, json!([]));
     let aliased = |name, alias| with(empty(name), "aliases", json!([alias]));
+    let both = record(
+        "R",
+        json!([{"name": "f", "type": "int"}, {"name": "g", "type": "int", "aliases": ["f"]}]),
+    );
     let renamed = record("R", json!([{"name": "g", "type": "long", "aliases": ["f"]}]));
     assert_verdicts(
         Avro,
@@ -141,6 +154,7 @@ fn records_match_by_name_or_alias() {
             (aliased("a.S", "R"), empty("b.R"), "without an alias"),
             (aliased("a.S", "b.R"), empty("b.R"), ""),
             (renamed.clone(), holding(json!("int")), ""),
+            (both, holding(json!("int")), "two fields have the name or alias `f`"),
             (holding(json!("long")), renamed, "the writer lacks this field"),
             // A reader takes the branch with the full name, whether or not another one would fit.
             (
@@ -159,14 +173,20 @@ fn records_match_by_name_or_alias() {
 
 #[test]
 fn a_new_field_needs_a_default_of_its_type() {
+    let inner = record(
+        "I",
+        json!([{"name": "a", "type": "int"}, {"name": "b", "type": "int", "default": 0}]),
+    );
     for (field_type, good, bad) in [
         (json!("string"), json!(""), json!(null)),
         (json!("int"), json!(-1), json!(1_u64 << 31)),
         (json!("double"), json!("NaN"), json!("none")),
         (json!(["null", "long"]), json!(42), json!(0.5)),
         (enumeration(json!(["A"])), json!("A"), json!("B")),
-        (json!({"type": "map", "values": "boolean"}), json!({"k": true}), json!([])),
-        (json!({"type": "array", "items": "int"}), json!([1]), json!({})),
+        (json!({"type": "map", "values": "boolean"}), json!({"k": true}), json!({"k": 1})),
+        (json!({"type": "fixed", "name": "F", "size": 2}), json!("ÿa"), json!("")),
+        (inner, json!({"a": 1}), json!({})),
+        (json!({"type": "array", "items": "int"}), json!([1]), json!(["x"])),
     ] {
         let reader =
             |default| record("R", json!([{"name": "f", "type": field_type, "default": default}]));

@@ -319,11 +319,14 @@ fn a_check_that_is_too_deep_or_too_long_rejects() {
     let nested = |name| {
         definitions(1000, of(name), |link| json!({"anyOf": [{"items": link}, {"items": link}]}))
     };
+    let chain = definitions(150, of("number"), |link| link);
+    let chain = json!({"items": {"$ref": chain["$ref"]}, "$defs": chain["$defs"]});
     let choices = json!({"allOf": vec![json!({"anyOf": [{"minimum": 0}, {"minimum": 1}]}); 200]});
     assert_verdicts(
         Json,
         &[
             (nested("number"), nested("integer"), "can't decide"),
+            (chain, json!({"items": of("integer")}), "more than 127 levels deep"),
             (json!({"minimum": 0}), choices, "more than 5000000 steps"),
         ],
     );
