@@ -17,6 +17,7 @@
 
 mod appends;
 pub(crate) mod audit;
+pub(crate) mod blocking;
 mod disk;
 mod error;
 pub(crate) mod kafka_settings;

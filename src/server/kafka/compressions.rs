@@ -9,10 +9,10 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use super::blocking::spawn_blocking;
 use super::partition_read::Found;
 use crate::log::BatchCodec;
 use crate::service::ServiceError;
+use crate::service::blocking::spawn_blocking;
 use crate::wire::kafka::compressor::{MIN_BYTES, compress_batches};
 use crate::wire::kafka::error_code::Failure;
 

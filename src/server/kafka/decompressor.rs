@@ -16,8 +16,8 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
-use super::blocking::spawn_blocking;
 use crate::log::BatchCodec;
+use crate::service::blocking::spawn_blocking;
 use crate::wire::kafka::batch::RecordBatch;
 
 /// A batch that is decompressed or checked for storing, and the permit that accounts for its memory.

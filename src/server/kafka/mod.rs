@@ -38,7 +38,6 @@
 
 mod api;
 mod awaited_offsets;
-mod blocking;
 mod broker;
 mod call;
 mod client_codecs;

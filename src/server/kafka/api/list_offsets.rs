@@ -4,9 +4,9 @@
 use std::ops::{ControlFlow, Range};
 
 use crate::log::{Offset, RecordRef};
-use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::limits::response_budget::ResponseBudget;
+use crate::service::blocking::spawn_blocking;
 use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::FetchedRecord;

@@ -3,9 +3,9 @@
 use regex::bytes::{Regex, RegexBuilder};
 
 use crate::server::admission::Action;
-use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::{Call, topics};
 use crate::server::kafka::groups::partitions::TopicNames;
+use crate::service::blocking::spawn_blocking;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::pattern::translate;
 

@@ -9,7 +9,6 @@ use futures_util::future::BoxFuture;
 use super::stored_batches;
 use crate::log::{Appended, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError};
 use crate::server::admission::Action;
-use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodecs};
 use crate::server::kafka::failure::without_producer_fenced;
@@ -19,6 +18,7 @@ use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
+use crate::service::blocking::spawn_blocking;
 use crate::service::{
     Append, Batch, LogHandle, NewRecord, PendingAppend, Producer, Records, ServiceError,
 };

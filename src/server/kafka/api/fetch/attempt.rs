@@ -6,13 +6,13 @@ use tokio::sync::oneshot;
 use tokio::task::coop::consume_budget;
 
 use crate::log::{BatchCodec, LogId, Offset};
-use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::Call;
 use crate::server::kafka::compressions::Compressions;
 use crate::server::kafka::partition_read::{
     Bounds, Fetched, Found, PartitionRead, StoredBatchRule,
 };
 use crate::server::kafka::watched::WatchedLog;
+use crate::service::blocking::spawn_blocking;
 use crate::service::{Arrival, LogHandle, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::{BatchOptions, abort_marker};

@@ -7,8 +7,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Coordinator, Entry, Signals, Size, State, Waiter};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange};
-use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::groups::state::{Group, Reply};
+use crate::service::blocking::spawn_blocking;
 use crate::wire::kafka::error_code::{self as code, Failure};
 
 /// With the consumer protocol, each step of each member stores the whole group. So the task pauses after a write, for a

@@ -3,7 +3,7 @@
 use tokio::task::{self, JoinHandle};
 
 /// Like [`task::spawn_blocking`]. A simulation uses a task instead, since a seed doesn't determine when a thread ends.
-pub(super) fn spawn_blocking<T: Send + 'static>(
+pub(crate) fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
     #[cfg(feature = "simulation")]
