@@ -20,7 +20,7 @@ const ENTRY_BYTES: usize = 1 << 10;
 const LINK_BYTES: usize = 64;
 
 /// The texts of a schema with their names, each after those that it uses.
-pub(super) type Texts<'a> = Vec<(&'a str, &'a Definition)>;
+pub(crate) type Texts<'a> = Vec<(&'a str, &'a Definition)>;
 
 #[derive(Debug)]
 pub(super) struct Cache {

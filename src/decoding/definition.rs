@@ -1,32 +1,36 @@
 //! A schema as a registry has it, before it is compiled.
 
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::error::{Result, invalid};
+use super::limits::check_json_memory;
 
 /// A registry has these fields both in its topic and in its responses.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Definition {
-    pub(super) schema: String,
+    pub(crate) schema: String,
     schema_type: Option<String>,
-    references: Option<Vec<Reference>>,
+    pub(crate) references: Option<Vec<Reference>>,
 }
 
 /// Another schema that a schema uses.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Reference {
     /// For Protobuf, the name by which it is imported.
-    pub(super) name: String,
-    pub(super) subject: String,
+    pub(crate) name: String,
+    pub(crate) subject: String,
     /// -1 stands for the newest.
     pub(crate) version: i32,
 }
 
 impl Definition {
-    pub(super) fn schema_type(&self) -> &str {
+    pub(crate) fn schema_type(&self) -> &str {
         self.schema_type.as_deref().unwrap_or("AVRO")
     }
 
-    pub(super) fn all_references(&self) -> &[Reference] {
+    pub(crate) fn all_references(&self) -> &[Reference] {
         self.references.as_deref().unwrap_or_default()
     }
 
@@ -52,6 +56,12 @@ impl Reference {
             _ => self.subject.clone(),
         }
     }
+}
+
+/// Parses a client's JSON in bounded memory.
+pub(crate) fn parse_untrusted<T: DeserializeOwned>(json: &[u8]) -> Result<T> {
+    check_json_memory(json)?;
+    serde_json::from_slice(json).map_err(|error| invalid(error.to_string()))
 }
 
 /// Splits `:.staging:orders-value` into the prefix of its context and the rest.

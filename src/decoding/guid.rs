@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::definition::Definition;
+use super::schema_id::SchemaId;
 
 const METADATA: [&str; 3] = ["tags", "properties", "sensitive"];
 const RULE_LISTS: [&str; 3] = ["migrationRules", "domainRules", "encodingRules"];
@@ -39,7 +40,7 @@ pub(super) struct GuidFields {
 }
 
 /// What is kept to find a GUID later. Few topics use GUIDs, so the hash is computed only on demand.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum GuidSource {
     Stored([u8; 16]),
     /// The bytes that are hashed after the text and the references.
@@ -99,6 +100,11 @@ impl GuidSource {
             GuidSource::Suffix(suffix) => suffix.len(),
         }
     }
+}
+
+/// The GUID that a schema gets if it is stored without metadata and rules.
+pub(crate) fn plain_guid(definition: &Definition) -> SchemaId {
+    SchemaId::Guid(GuidSource::Suffix(Vec::new()).guid(definition))
 }
 
 /// Appends all strings in a value. The registry writes its maps and sets in the order in which it hashes them.

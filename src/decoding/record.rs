@@ -6,49 +6,14 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::definition::Definition;
 use super::error::{DecodeError, Result};
 use super::files::FileSchema;
 use super::framing::Framed;
-use super::guid::GuidSource;
 use super::reading::{Caveat, Reading, Style};
+use super::registered::Registered;
 use super::schema::Schema;
-use super::schema_id::SchemaId;
 use super::side::Side;
 use super::subjects::Relation;
-
-/// A schema in a registry.
-#[derive(Debug)]
-pub(crate) struct Registered {
-    pub(super) id: Option<SchemaId>,
-    pub(super) guid: Option<GuidSource>,
-    /// Without a version, this is only the subject with which a registry was asked.
-    pub(super) subject: String,
-    pub(super) version: Option<i32>,
-    pub(super) definition: Definition,
-}
-
-impl Registered {
-    pub(super) fn guid(&self) -> Option<SchemaId> {
-        Some(SchemaId::Guid(self.guid.as_ref()?.guid(&self.definition)))
-    }
-
-    /// Writes the object that names this schema.
-    fn write_name(&self, out: &mut Vec<u8>) {
-        let _ = match self.id {
-            Some(id @ SchemaId::Number(_)) => write!(out, "{{\"id\":{id},"),
-            Some(id @ SchemaId::Guid(_)) => write!(out, "{{\"guid\":\"{id}\","),
-            None => write!(out, "{{"),
-        };
-        let _ = write!(out, "\"type\":\"{}\"", self.definition.schema_type());
-        if let Some(version) = self.version {
-            out.extend_from_slice(b",\"subject\":");
-            let _ = serde_json::to_writer(&mut *out, &self.subject);
-            let _ = write!(out, ",\"version\":{version}");
-        }
-        out.push(b'}');
-    }
-}
 
 /// The schema of an id.
 pub(crate) struct Found {

@@ -143,6 +143,11 @@ pub enum ServiceError {
 }
 
 impl ServiceError {
+    /// The error of a task that has panicked.
+    pub(crate) fn of_task(error: tokio::task::JoinError) -> ServiceError {
+        ServiceError::Internal { message: error.to_string() }
+    }
+
     /// Whether a stop or a change of the leader explains this error. It needs no warning then: the work is retried, and
     /// a node warns by itself if it has no leader for long.
     pub(crate) fn is_interruption(&self) -> bool {

@@ -57,7 +57,8 @@ pub(crate) use logs::read_permits::{ReadPermits, allow_peer_copy, wait_for_barri
 pub(crate) use logs::reads;
 pub(crate) use logs::registry::LogRegistry;
 pub(crate) use logs::retention::{kept_for_hold, start_retention};
-pub(crate) use logs::schemas::{Decoder, Schemas};
+pub(crate) use logs::schema_topic::{Schemas, Snapshot};
+pub(crate) use logs::schemas::Decoder;
 pub(crate) use logs::scrub::ScrubThread;
 pub(crate) use logs::scrub::recheck::{check_again, disown_foreign_stores};
 pub(crate) use logs::search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};

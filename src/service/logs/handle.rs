@@ -11,7 +11,7 @@ use super::bucket::evicted::Attempt;
 use super::cold_reads;
 use super::reads::LocalCopy;
 use crate::bucket::Access;
-use crate::log::{FrameForm, Frames, LogError, LogId, Scan, TimeRules};
+use crate::log::{FrameForm, Frames, LogError, LogId, PackStatus, Scan, TimeRules};
 use crate::service::{
     Append, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
     Offset, PendingAppend, Producer, Receipt, Record, ScanLimits, ServiceError,
@@ -124,6 +124,14 @@ impl LogHandle {
         }
     }
 
+    /// How far this server's copy is compacted.
+    pub(super) async fn pack_status(&self) -> Result<PackStatus, ServiceError> {
+        match &self.copy {
+            Some(copy) => copy.pack_status().await,
+            None => Ok(PackStatus::default()),
+        }
+    }
+
     /// See [`LocalCopy::first_lost`].
     pub(crate) fn first_lost(&self) -> Option<Offset> {
         self.copy.as_ref()?.first_lost()
@@ -205,6 +213,8 @@ trait AnyCopy: Send + Sync {
 
     fn first_lost(&self) -> Option<Offset>;
 
+    fn pack_status(&self) -> BoxFuture<'_, Result<PackStatus, ServiceError>>;
+
     fn with_cold_scan(
         &self,
         from: Offset,
@@ -251,6 +261,10 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn first_lost(&self) -> Option<Offset> {
         LocalCopy::first_lost(self)
+    }
+
+    fn pack_status(&self) -> BoxFuture<'_, Result<PackStatus, ServiceError>> {
+        Box::pin(self.with_records(|log| Ok(log.pack_status())))
     }
 
     fn with_cold_scan(

@@ -15,7 +15,7 @@
 //! - `backend`, `local_copy`: what these need of a standalone server or of a node
 //! - `broker_state`: notifies when a node begins or ceases to lead
 //! - `commit_log`, `handle`, `search`: one log
-//! - `schemas`: decodes records with the schemas in `_schemas`
+//! - `schema_topic`, `schemas`: follow the topic `_schemas`, and decode records with its schemas
 //! - `registry`, `starting`: the logs while they are still being opened
 
 pub(super) mod backend;
@@ -38,6 +38,7 @@ pub(super) mod registry;
 mod restore;
 pub(super) mod retention;
 mod rollback;
+pub(super) mod schema_topic;
 pub(super) mod schemas;
 pub(super) mod scrub;
 pub(super) mod search;

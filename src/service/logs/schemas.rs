@@ -8,26 +8,11 @@ use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
 
-use crate::decoding::{
-    DEFAULT_TOPIC, Decoded, Embedding, Part, SchemaIndex, Side, Style, Subjects,
-};
-use crate::locks::Mutex;
-use crate::log::{LogError, LogId, LogName};
-use crate::service::{LogHandle, LogRegistry, Offset, Record, ScanLimits, ServiceError};
+use super::schema_topic::{Schemas, Snapshot};
+use crate::decoding::{Decoded, Embedding, Part, Side, Style, Subjects};
+use crate::log::LogName;
+use crate::service::{Record, ServiceError, UPGRADE_NEEDED};
 use crate::text::decoded_record::framed;
-
-/// How much of the topic is read at a time.
-const SCAN_BYTES: usize = 1 << 20;
-
-/// The schemas of a server, which all readers share.
-#[derive(Debug)]
-pub(crate) struct Schemas {
-    logs: Arc<LogRegistry>,
-    /// This lock is held while a schema is compiled, so only threads that may block take it.
-    index: Mutex<SchemaIndex>,
-    /// The log that the index has come from, and how far that was read. Only the reader with this lock adds to it.
-    read_to: Arc<tokio::sync::Mutex<Option<(LogId, Offset)>>>,
-}
 
 /// Decodes the records of one request.
 #[derive(Clone)]
@@ -43,7 +28,7 @@ pub(crate) struct Decoder {
 
 /// Decodes the records that [`Decoder::prepare`] has got. Its methods may block.
 pub(crate) struct PreparedDecoder {
-    schemas: Arc<Schemas>,
+    snapshot: Arc<Snapshot>,
     subjects: Subjects,
     /// Whether the newest schemas couldn't be read.
     is_behind: bool,
@@ -66,14 +51,15 @@ impl Decoder {
         if !records.iter().any(names_a_schema) {
             return Ok(None);
         }
-        let topic = LogName::new(DEFAULT_TOPIC).map_err(LogError::from)?;
         // Trouble in the topic of schemas must not make other topics unreadable.
-        let is_behind = self.schemas.catch_up(&topic).await.is_err();
+        let read = self.schemas.read_confirmed().await;
+        let is_behind = read.as_ref().is_err_and(|error| error.code() != UPGRADE_NEEDED);
+        let snapshot = read.unwrap_or_else(|_| self.schemas.latest());
         // Anyone who may produce can write any id into a record, and would learn that schema from the result.
-        let subjects = Subjects::of_topic(self.log.topic(), (self.may_consume)(&topic));
-        let schemas = Arc::clone(&self.schemas);
+        let subjects =
+            Subjects::of_topic(self.log.topic(), (self.may_consume)(&self.schemas.topic));
         Ok(Some(PreparedDecoder {
-            schemas,
+            snapshot,
             subjects,
             is_behind,
             style: self.style,
@@ -92,7 +78,7 @@ impl Decoder {
             decoder.decode(&record).write_field(decoder.embedding, &mut field);
             field
         };
-        spawn_blocking(decode).await.map_err(internal)
+        spawn_blocking(decode).await.map_err(ServiceError::of_task)
     }
 }
 
@@ -107,10 +93,12 @@ impl PreparedDecoder {
             Ok(None) => return Part::Plain,
             Err(error) => return Part::Failed(error),
         };
-        let found = self.schemas.index.lock().find(&framed, &self.subjects);
+        let found = self.snapshot.index.lock().find(&framed, &self.subjects);
         // The last text doesn't tell whether the schema exists.
         let if_unknown = if self.is_behind {
             "is unknown, since the topic _schemas can't be read now"
+        } else if self.snapshot.problem.is_some() {
+            "is unknown, and may be in a damaged part of the topic _schemas"
         } else if self.subjects.includes_others {
             "isn't in the topic _schemas"
         } else {
@@ -120,75 +108,8 @@ impl PreparedDecoder {
     }
 }
 
-impl Schemas {
-    pub(crate) fn new(logs: Arc<LogRegistry>) -> Schemas {
-        Schemas { logs, index: Mutex::default(), read_to: Arc::default() }
-    }
-
-    /// The first partition of the topic, if there is one.
-    async fn log(&self, topic: &LogName) -> Result<Option<LogHandle>, ServiceError> {
-        match self.logs.get(topic, None).await {
-            Ok(log) => Ok(Some(log)),
-            Err(error) if matches!(error.code(), "no_such_log" | "upgrade_needed") => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Reads what is new in the topic.
-    async fn catch_up(self: &Arc<Self>, topic: &LogName) -> Result<(), ServiceError> {
-        let mut read_to = Arc::clone(&self.read_to).lock_owned().await;
-        let log = self.log(topic).await?;
-        let end = log.as_ref().map(|log| (log.id, log.info().next));
-        let is_replaced = read_to.is_some_and(|(id, next)| {
-            end.is_none_or(|(new_id, new_end)| new_id != id || new_end < next)
-        });
-        // Each change runs to its end with the lock, even if its request is cancelled meanwhile.
-        if is_replaced {
-            let schemas = Arc::clone(self);
-            let clear = move || {
-                *schemas.index.lock() = SchemaIndex::default();
-                *read_to = None;
-                read_to
-            };
-            read_to = spawn_blocking(clear).await.map_err(internal)?;
-        }
-        let (Some(log), Some((id, end))) = (log, end) else { return Ok(()) };
-        loop {
-            let from = read_to.map_or(Offset(0), |(_, next)| next).max(log.info().lowest);
-            if from >= end {
-                return Ok(());
-            }
-            // A damaged schema is unknown, which the records that need it say.
-            let limits = ScanLimits {
-                end: Some(end),
-                max_records: usize::MAX,
-                max_bytes: SCAN_BYTES,
-                skips_corrupt: true,
-            };
-            let chunk = log.scan(from, limits).await?;
-            if chunk.next <= from {
-                return Ok(());
-            }
-            let schemas = Arc::clone(self);
-            let apply = move || {
-                let mut index = schemas.index.lock();
-                for Record { offset, key, value, .. } in &chunk.records {
-                    index.apply(offset.0, key.as_deref().unwrap_or_default(), value);
-                }
-                *read_to = Some((id, chunk.next));
-                read_to
-            };
-            read_to = spawn_blocking(apply).await.map_err(internal)?;
-        }
-    }
-}
-
 fn names_a_schema(record: &Record) -> bool {
     [Side::Key, Side::Value]
         .into_iter()
         .any(|side| !matches!(framed(&record.borrowed(), side), Ok(None)))
-}
-
-fn internal(error: tokio::task::JoinError) -> ServiceError {
-    ServiceError::Internal { message: error.to_string() }
 }
