@@ -91,6 +91,8 @@ mod platform;
 #[cfg(feature = "text")]
 mod records;
 #[cfg(feature = "program")]
+mod registry;
+#[cfg(feature = "program")]
 pub mod security;
 #[cfg(feature = "program")]
 pub mod server;

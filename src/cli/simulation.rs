@@ -1,11 +1,13 @@
 //! What `serve` does for a real node, for the simulated ones of the project's own tests.
 
+mod registry;
 mod restore;
 
 use std::io;
 
 use turmoil::net::TcpListener;
 
+pub use self::registry::Registry;
 pub use self::restore::TopicRestore;
 use crate::cluster::Node;
 use crate::log::UnsafeRemoval;

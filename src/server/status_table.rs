@@ -215,6 +215,8 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         // `topics restore --replace` has finished, or `--cancel` has ended it. Kafka's clients get `POLICY_VIOLATION`.
         // Error `topic_busy`: `topics restore --replace` hasn't caught up with the topic's producers, and has left the
         // topic as it is.
+        // Error `topic_reserved`: With `--registry`, only the server appends to `_schemas`. Kafka's clients get
+        // `INVALID_TOPIC_EXCEPTION`. See docs/registry.md.
         // Error `beyond_retention`: A partition of a restored topic exceeds the topic's or the server's limit of age or
         // size, so retention could remove its records at once. See docs/undo.md#bring-the-topic-back.
         // Error `restore_too_large`: A restore would fill a disk beyond `--disk-low`, or to within five points of
@@ -232,6 +234,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::TopicRestoring { .. }
         | CatalogError::TopicReplacing { .. }
         | CatalogError::TopicBusy { .. }
+        | CatalogError::TopicReserved { .. }
         | CatalogError::BeyondRetention { .. }
         | CatalogError::RestoreTooLarge { .. }
         | CatalogError::PartitionerMismatch { .. }

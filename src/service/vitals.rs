@@ -41,6 +41,8 @@ pub(crate) struct Vitals {
     pub(crate) waits: Arc<Waits>,
     pub(crate) scrub: Option<Arc<ScrubState>>,
     pub(crate) safeguards: Safeguards,
+    /// Whether it runs with `--registry`.
+    pub(crate) has_registry: bool,
     /// The certificates for clients and for peers.
     pub(crate) tls: Option<Arc<ServerTls>>,
     pub(crate) peer_tls: OnceLock<Arc<ServerTls>>,
@@ -88,6 +90,7 @@ impl Vitals {
             has_tls,
             has_logins,
             has_acl,
+            has_registry: self.has_registry,
             n_repaired_segments: scrub.repairs.n_repaired(),
             tls_cert_expiry_seconds: self.tls.as_ref().map(|tls| tls.not_after()),
             peer_tls_cert_expiry_seconds: self.peer_tls.get().map(|tls| tls.not_after()),

@@ -20,8 +20,8 @@ pub use metrics::{
 };
 pub(crate) use metrics::{
     BucketRequests, BucketStats, ConnectionMetrics, CursorStats, DamageStats, FetchMetrics,
-    GroupStats, HealthStats, LogSetStats, NamedLogStats, PackFigures, TransactionEnd,
-    TransactionStats, WriterStats,
+    GroupStats, HealthStats, LogSetStats, NamedLogStats, PackFigures, RegistryStats,
+    TransactionEnd, TransactionStats, WriterStats,
 };
 pub(crate) use traces::{HttpExport, retry_policy};
 #[doc(hidden)]

@@ -56,6 +56,7 @@ impl ErrorClass {
             | "topic_restoring"
             | "topic_replacing"
             | "topic_busy"
+            | "topic_reserved"
             | "beyond_retention"
             | "restore_too_large"
             | "too_many_partitions"

@@ -3,7 +3,7 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 19] = [
+const LAYERS: [(&str, &[&str]); 20] = [
     ("locks", &[]),
     ("platform", &[]),
     ("log", &[]),
@@ -18,10 +18,22 @@ const LAYERS: [(&str, &[&str]); 19] = [
     ("telemetry", &[]),
     ("bucket", &["log", "text"]),
     ("service", &["bucket", "decoding", "log", "text", "records", "wire", "security", "telemetry"]),
+    ("registry", &["service", "decoding", "log", "security", "telemetry"]),
     ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
     (
         "server",
-        &["service", "decoding", "log", "text", "records", "wire", "security", "telemetry", "zstd"],
+        &[
+            "registry",
+            "service",
+            "decoding",
+            "log",
+            "text",
+            "records",
+            "wire",
+            "security",
+            "telemetry",
+            "zstd",
+        ],
     ),
     (
         "client",
@@ -43,6 +55,7 @@ const LAYERS: [(&str, &[&str]); 19] = [
         "cli",
         &[
             "backup",
+            "registry",
             "server",
             "client",
             "cluster",

@@ -32,6 +32,7 @@ compatibleWith: ""
 #   settings:
 #     retain-age: 30d
 #     no-kafka-auto-create: true
+#     registry: true              # a schema registry on the HTTP port: docs/registry.md
 #     http-name: [a.example, b.example]
 settings: {}
 

@@ -185,7 +185,7 @@ async fn serve(
         Server::<LocalLog>::of_registry(Arc::clone(&logs), config)
             .with_metrics(Arc::clone(&metrics))
     };
-    let addresses = BoundAddresses::of(&ports)?;
+    let addresses = BoundAddresses::of(&ports, &vitals)?;
     let node = node.zip(ports.peers.take());
     let opening = Opening { args, context, ports: &ports, metrics: &metrics, progress: &progress };
     let opener = opening.opener(disk, node, bucket, vitals);
@@ -272,6 +272,7 @@ fn watch_vitals(
     let vitals = Arc::new(Vitals {
         scrub: Some(Arc::clone(scrub)),
         safeguards: args.security.safeguards(),
+        has_registry: args.registry,
         tls: protection.tls.clone(),
         providers: protection.providers().to_vec(),
         ..Vitals::default()

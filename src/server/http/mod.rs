@@ -4,7 +4,7 @@
 //! - `router`, `origin`, `cors`, `path`, `response_memory`: what every request passes
 //! - `query`, `accept`, `producer`, `body`, `coding`, `inflate`: parse a request
 //! - `request_error`, `problem`, `document`: errors and JSON responses
-//! - `v1`, `original`, `health`, `metrics`, `welcome`, `console`: the handlers
+//! - `v1`, `original`, `registry`, `health`, `metrics`, `welcome`, `console`: the handlers
 //! - `openapi`, `schemas`: the OpenAPI document
 
 mod accept;
@@ -25,6 +25,7 @@ mod path;
 mod problem;
 mod producer;
 mod query;
+mod registry;
 mod request_error;
 mod resource;
 mod response_memory;

@@ -43,6 +43,7 @@ use crate::text::topic_json::{Partition, TopicDocument};
         (name = "topics", description = "Topics, whose partitions are named logs"),
         (name = "cursors", description = "The offsets of consumers"),
         (name = "groups", description = "Consumer groups"),
+        (name = "registry", description = "The schema registry, which is served only with `--registry`"),
         (name = "original", description = "The interface of the Go original, kept for its clients"),
         (name = "server", description = "The server itself"),
     ),

@@ -119,6 +119,20 @@ impl Resource {
         self
     }
 
+    /// Adds a handler that checks its caller's permissions itself, for GET, POST, PUT or DELETE.
+    pub(super) fn with_operation(
+        mut self,
+        method: &'static str,
+        operation: openapi::Operation,
+        handler: Handler,
+    ) -> Resource {
+        let all = [HttpMethod::Get, HttpMethod::Post, HttpMethod::Put, HttpMethod::Delete];
+        let methods = Vec::from_iter(all.into_iter().filter(|it| name(it) == method));
+        self.documented.add_path_operation(self.path, methods, operation);
+        self.handlers.push((method, (handler, Access::PerLog)));
+        self
+    }
+
     /// All other methods get a 405 that lists the supported ones.
     pub(super) fn operations(&self, metrics: &Metrics) -> Operations {
         let mut allowed = Vec::from_iter(self.handlers.iter().map(|(method, _)| *method));

@@ -22,7 +22,7 @@ use super::context::{self, Context};
 use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
-use super::{cors, path, response_memory, welcome};
+use super::{cors, path, registry, response_memory, welcome};
 use crate::security::{AccessError, CredentialKind, Session};
 use crate::server::admission::{Access, Action, Caller, Certificate, Remote, subject_of};
 use crate::server::connection::peer::Peer;
@@ -64,6 +64,7 @@ impl Router {
         let span = request_span(Protocol::Http, &operation.label);
         continue_from(&span, request.headers());
         let method = request.method().clone();
+        let is_for_registry = is_for_registry(&self.app, &request);
         let origins = &self.app.origins;
         let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
         let page = origins.has_pages().then(|| Box::new(origins.page(&request).cloned()));
@@ -75,6 +76,9 @@ impl Router {
         responding.map(move |outcome| {
             let response = outcome.unwrap_or_else(panicked);
             let mut response = response_memory::count(&self.app.response_budget, &method, response);
+            if is_for_registry {
+                registry::convert_problem(&mut response);
+            }
             if let Some(caller) = caller {
                 response = caller.guard_response(response, |_| None);
             }
@@ -107,7 +111,14 @@ impl Router {
     }
 
     fn find(&self, request: &mut Request) -> &Operation {
-        let at = |request: &Request| Some(self.paths.at(request.uri().path()).ok()?.value);
+        let at = |request: &Request| {
+            let mut path = request.uri().path();
+            // Other registries accept a slash at the end, and their clients rely on that.
+            if path.ends_with('/') && is_for_registry(&self.app, request) {
+                path = path.trim_end_matches('/');
+            }
+            Some(self.paths.at(path).ok()?.value)
+        };
         let found = at(request).or_else(|| at(path::normalize_unless_redirected(request)));
         found.map_or(&self.fallback, |operations| operations.of(request.method()))
     }
@@ -145,6 +156,10 @@ impl Router {
     }
 }
 
+fn is_for_registry(app: &App, request: &Request) -> bool {
+    app.logs.vitals.has_registry && registry::has_path(request.uri().path())
+}
+
 /// Waits for a response, but rejects the request as soon as its user is removed or has another password.
 async fn unless_revoked(responding: BoxFuture<'static, Response>, session: Session) -> Response {
     let outdated = AccessError::Unauthenticated(CredentialKind::Outdated);
@@ -170,7 +185,9 @@ fn admit(
 ) -> Result<Context, Box<Problem>> {
     app.origins.check(request).map_err(Problem::from)?;
     // The welcome page has no data, and leads to the console's login.
-    let access = if app.has_console && welcome::is_visit(request) { Access::Open } else { access };
+    let is_open = (app.has_console && welcome::is_visit(request))
+        || (app.logs.vitals.has_registry && registry::is_open(request.uri().path()));
+    let access = if is_open { Access::Open } else { access };
     let name = context::log_name(request).filter(|_| access.uses_log());
     let remote = Remote {
         protocol: Protocol::Http.as_str(),

@@ -15,7 +15,8 @@ use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::{Handler, Operation, Resource, boxed};
 use super::router::Router;
-use super::{console, health, metrics, openapi, original, path, v1};
+use super::{console, health, metrics, openapi, original, path, registry, v1};
+use crate::registry::SchemaRegistry;
 use crate::server::addresses::Addresses;
 use crate::server::admission::{Access, Action, Admission};
 use crate::server::limits::filter_budget::FilterBudget;
@@ -45,11 +46,32 @@ pub(in crate::server) fn router(
 ) -> Router {
     let mut resources = Vec::from_iter(common().into_iter().chain(probes()).chain(v1::resources()));
     resources.extend(has_console.then(console::resources).unwrap_or_default());
+    let metrics = parts.metrics;
+    let app = app(parts);
+    if app.logs.vitals.has_registry {
+        resources.extend(registry::resources(&start_registry(&app)));
+    }
     let mut api = openapi::Document::openapi();
     resources.iter().for_each(|resource| api.paths.merge(resource.documented.clone()));
-    let metrics = parts.metrics;
-    let app = App { addresses, has_console, openapi: openapi::document(&api), ..app(parts) };
+    let app = App { addresses, has_console, openapi: openapi::document(&api), ..app };
     assemble(app, &resources, (boxed(path::redirect_or_reject), Access::Known), metrics)
+}
+
+/// Creates the schema registry, which follows its topic until the shutdown.
+fn start_registry(app: &App) -> Arc<SchemaRegistry> {
+    let registry = Arc::new(SchemaRegistry::new(Arc::clone(&app.schemas)));
+    // The logs hold the metrics, so a strong reference would keep both alive.
+    let watched = Arc::downgrade(&registry);
+    app.metrics.watch_registry(move || Some(watched.upgrade()?.stats()));
+    let following = Arc::clone(&registry).follow();
+    let mut shutdown = app.shutdown.clone();
+    tokio::spawn(async move {
+        tokio::select! {
+            () = shutdown.requested() => {}
+            never = following => match never {},
+        }
+    });
+    registry
 }
 
 /// Creates the routes for probes alone. Their requests aren't counted. The configuration must not have a guard, since

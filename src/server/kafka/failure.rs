@@ -41,9 +41,9 @@ fn code_of(error: &ServiceError) -> ErrorCode {
             | CatalogError::NoSuchTopic { .. }
             | CatalogError::TopicRestoring { .. }
             | CatalogError::LogReplaced { .. } => code::UNKNOWN_TOPIC_OR_PARTITION,
-            CatalogError::BadLogName { .. } | CatalogError::BadTopicName { .. } => {
-                code::INVALID_TOPIC_EXCEPTION
-            }
+            CatalogError::BadLogName { .. }
+            | CatalogError::BadTopicName { .. }
+            | CatalogError::TopicReserved { .. } => code::INVALID_TOPIC_EXCEPTION,
             CatalogError::BadLogSettings(_) => code::INVALID_CONFIG,
             CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
                 code::TOPIC_ALREADY_EXISTS

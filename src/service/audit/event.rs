@@ -152,6 +152,20 @@ impl Event {
         }
     }
 
+    pub(crate) fn schemas_deleted(detail: String, is_permanent: bool) -> Event {
+        let message = if is_permanent {
+            "schemas were deleted for good"
+        } else {
+            "schemas were soft-deleted"
+        };
+        Event { message, detail: Some(detail), ..Event::default() }
+    }
+
+    pub(crate) fn registry_configured(detail: String) -> Event {
+        let message = "a setting of the schema registry was changed";
+        Event { message, detail: Some(detail), ..Event::default() }
+    }
+
     pub(crate) fn bucket_taken_over() -> Event {
         Event { message: "an operator took the bucket over", ..Event::default() }
     }

@@ -108,6 +108,9 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
             "wait for `proglog topics restore`; if it was interrupted, repeat it, or run it with --cancel"
         }
         CatalogError::TopicBusy { .. } => "stop the topic's producers, and repeat the restore",
+        CatalogError::TopicReserved { .. } => {
+            "register schemas over HTTP; to run another registry, start all nodes without --registry"
+        }
         CatalogError::TopicPaused { .. } => "retry shortly",
         CatalogError::BadRestore { .. } => "begin the restore again",
         CatalogError::BeyondRetention { .. } => {

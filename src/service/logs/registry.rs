@@ -7,6 +7,7 @@ use tokio::sync::SetOnce;
 
 use super::expiry::ExpiryCheck;
 use super::reads::LocalCopy;
+use crate::decoding::DEFAULT_TOPIC;
 use crate::log::{CatalogError, CursorStatus, CursorUpdate, LogError, LogId, LogName, LogSummary};
 use crate::service::audit::{Actor, Event, Summary};
 use crate::service::vitals::Vitals;
@@ -124,6 +125,11 @@ impl LogRegistry {
         append: Append,
         checked: Result<(), E>,
     ) -> Result<Result<(PendingAppend, u64), E>, ServiceError> {
+        // A second registry would overwrite versions.
+        if self.vitals.has_registry && name.topic() == DEFAULT_TOPIC {
+            let name = DEFAULT_TOPIC.to_owned();
+            return Err(LogError::from(CatalogError::TopicReserved { name }).into());
+        }
         if let Err(rejection) = checked {
             // Boxing this future keeps that of every other append small.
             let stored = Box::pin(log.find_stored(append)).await?;

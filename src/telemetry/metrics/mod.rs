@@ -14,6 +14,7 @@ mod process;
 mod raft;
 mod registry;
 mod requests;
+mod schema_registry;
 mod transactions;
 
 pub(crate) use bucket::{BucketRequests, BucketStats, WriterStats};
@@ -28,4 +29,5 @@ pub use raft::{LagFigures, PeerFigures, RaftFigures};
 pub use registry::Metrics;
 pub use requests::{Connection, MethodMetrics, Protocol, RequestMetrics};
 pub(crate) use requests::{ConnectionMetrics, FetchMetrics};
+pub(crate) use schema_registry::RegistryStats;
 pub(crate) use transactions::{TransactionEnd, TransactionStats};

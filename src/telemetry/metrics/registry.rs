@@ -20,6 +20,7 @@ use super::part::Part;
 use super::process::ProcessCollector;
 use super::raft::{DivergenceCollector, RaftCollector, RaftFigures};
 use super::requests::RequestMetrics;
+use super::schema_registry::{RegistryCollector, RegistryStats};
 use crate::locks::Mutex;
 
 /// How long a scrape waits for the metrics of the disk and the logs. Prometheus gives up after 10 s by default.
@@ -179,6 +180,14 @@ impl Metrics {
     /// Exports what a server knows about its own health.
     pub(crate) fn watch_health(&self, stats: impl Fn() -> HealthStats + Send + Sync + 'static) {
         self.collect(HealthCollector(Box::new(stats)));
+    }
+
+    /// Exports the statistics of the schema registry while there are any.
+    pub(crate) fn watch_registry(
+        &self,
+        stats: impl Fn() -> Option<RegistryStats> + Send + Sync + 'static,
+    ) {
+        self.collect(RegistryCollector(Box::new(stats)));
     }
 
     fn collect(&self, collector: impl Collector) {

@@ -79,8 +79,8 @@ impl Reports {
         ))
     }
 
-    /// Names each node that lacks a safeguard which another one has. That is normal while safeguards are turned on node
-    /// by node.
+    /// Names each node that lacks a safeguard which another one has, or the schema registry, which protects its topic.
+    /// That is normal while they are turned on node by node.
     fn notes_of_safeguards(&self, cluster: &ClusterInfo) -> Vec<String> {
         let note = |server: &ServerInfo| {
             let own = self.of(server)?;
@@ -89,6 +89,7 @@ impl Reports {
                 lacks(|node| node.has_tls).then_some("TLS"),
                 lacks(|node| node.has_logins).then_some("logins"),
                 lacks(|node| node.has_acl).then_some("an ACL"),
+                lacks(|node| node.has_registry).then_some("--registry"),
             ];
             let lacking = Vec::from_iter(lacking.into_iter().flatten()).join(" and without ");
             (!lacking.is_empty()).then(|| {

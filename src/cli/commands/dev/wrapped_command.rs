@@ -37,6 +37,7 @@ impl WrappedCommand {
             .args(&self.arguments)
             .env("KAFKA_BOOTSTRAP_SERVERS", &addresses.kafka)
             .env("PROGLOG_SERVER", &addresses.grpc)
+            .envs(addresses.registry.iter().map(|url| ("SCHEMA_REGISTRY_URL", url)))
             .env("PROGLOG_DIR", &self.dir);
         command.spawn().map_err(|error| {
             Failure::io("run", Path::new(&self.program), &error).hint(

@@ -84,6 +84,12 @@ pub(crate) struct ServeArgs {
     #[arg(long, env = "PROGLOG_INSECURE", value_parser = BoolishValueParser::new())]
     pub(super) insecure: bool,
 
+    /// Serve a schema registry with Confluent's API on the HTTP port; give this to every node
+    ///
+    /// It keeps its schemas in the topic _schemas, and clients can't append to that.
+    #[arg(long, env = "PROGLOG_REGISTRY", value_parser = BoolishValueParser::new())]
+    pub(super) registry: bool,
+
     #[command(flatten)]
     pub(super) kafka: KafkaArgs,
 

@@ -18,6 +18,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::streams::{flush_stderr, is_stdout_full};
 use crate::cli::system::running_server::RunningServer;
+use crate::service::vitals::Vitals;
 
 const STDOUT_RETRY: Duration = Duration::from_millis(100);
 
@@ -30,18 +31,23 @@ pub(super) struct BoundAddresses {
     external_kafka: Option<String>,
     probes: Option<String>,
     peers: Option<String>,
+    /// The URL of the schema registry.
+    registry: Option<String>,
 }
 
 impl BoundAddresses {
-    pub(super) fn of(ports: &Ports) -> Result<BoundAddresses, Failure> {
+    pub(super) fn of(ports: &Ports, vitals: &Vitals) -> Result<BoundAddresses, Failure> {
         let address = |listener: Option<&TcpListener>| {
             let address = listener.map(TcpListener::local_addr).transpose();
             address.map(|address| address.map(|address| address.to_string())).map_err(|error| {
                 Failure::new(Exit::Failed, "io", format!("can't find out the port: {error}"))
             })
         };
+        let http = address(ports.clients.http.as_ref())?.unwrap_or_default();
+        let scheme = if vitals.tls.is_some() { "https" } else { "http" };
         Ok(BoundAddresses {
-            http: address(ports.clients.http.as_ref())?.unwrap_or_default(),
+            registry: vitals.has_registry.then(|| format!("{scheme}://{http}")),
+            http,
             grpc: address(ports.clients.grpc.as_ref())?.unwrap_or_default(),
             external_grpc: address(ports.external_grpc.as_ref())?,
             kafka: address(ports.kafka.first().map(|(listener, _)| listener))?,
@@ -52,7 +58,11 @@ impl BoundAddresses {
     }
 
     pub(super) fn for_clients(&self) -> ReadyAddresses {
-        ReadyAddresses { grpc: self.grpc.clone(), kafka: self.kafka.clone().unwrap_or_default() }
+        ReadyAddresses {
+            grpc: self.grpc.clone(),
+            kafka: self.kafka.clone().unwrap_or_default(),
+            registry: self.registry.clone(),
+        }
     }
 
     /// Lets commands on the server's directory find its address. Only a hint depends on that, so it may fail.
@@ -74,8 +84,16 @@ impl BoundAddresses {
         }
         let dir = context.dir.display();
         let printed = if context.is_json() {
-            let BoundAddresses { http, grpc, external_grpc, kafka, external_kafka, probes, peers } =
-                self;
+            let BoundAddresses {
+                http,
+                grpc,
+                external_grpc,
+                kafka,
+                external_kafka,
+                probes,
+                peers,
+                registry,
+            } = self;
             let dir = dir.to_string();
             let mut ready = json!({"dir": dir, "http": http, "grpc": grpc, "health": probes});
             for (key, address) in [
@@ -83,6 +101,7 @@ impl BoundAddresses {
                 ("kafka", kafka),
                 ("external_kafka", external_kafka),
                 ("peers", peers),
+                ("registry", registry),
             ] {
                 if let Some(address) = address {
                     ready[key] = json!(address);
@@ -109,6 +128,7 @@ impl fmt::Display for BoundAddresses {
             ("external kafka", &self.external_kafka),
             ("health", &self.probes),
             ("peers", &self.peers),
+            ("registry", &self.registry),
         ];
         for (name, address) in others {
             address.iter().try_for_each(|address| write!(f, ", {name} on {address}"))?;

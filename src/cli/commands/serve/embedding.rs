@@ -23,4 +23,6 @@ pub(crate) struct ReadyAddresses {
     pub(crate) grpc: String,
     /// Empty without a listener for Kafka's clients.
     pub(crate) kafka: String,
+    /// The URL of the schema registry, if that is on.
+    pub(crate) registry: Option<String>,
 }

@@ -176,6 +176,9 @@ impl Screen<'_, '_> {
         let http = server.http_connections;
         let grpc = server.grpc_connections;
         self.row("connections", format!("HTTP {http}, gRPC {grpc}"));
+        if let Some(size) = server.registry {
+            self.row("registry", format!("subjects {}, versions {}", size.subjects, size.versions));
+        }
     }
 
     fn latencies(&mut self, rates: Option<&Rates>, is_told: bool) {

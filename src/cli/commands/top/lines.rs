@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::rates::Flow;
+use super::sample::RegistrySize;
 use super::sampler::SampleResult;
 use super::source::WatchTarget;
 use super::units;
@@ -131,6 +132,7 @@ fn columns(view: &View) -> Vec<Column> {
         let percent = line.disk_used_ratio.map_or_else(|| units::UNKNOWN.into(), units::percent);
         columns.push(("disk", 5, percent));
     }
+    columns.extend(line.registry.map(|it| ("schemas", 7, units::number(Some(it.versions)))));
     columns
 }
 
@@ -168,6 +170,8 @@ struct Line<'a> {
     disk_used_ratio: Option<f64>,
     disk_high_ratio: Option<f64>,
     disk_free_bytes: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    registry: Option<RegistrySize>,
 }
 
 impl<'a> Line<'a> {
@@ -200,6 +204,7 @@ impl<'a> Line<'a> {
             bytes: Some(sample.bytes),
             http_connections: server.map(|server| server.http_connections),
             grpc_connections: server.map(|server| server.grpc_connections),
+            registry: server.and_then(|server| server.registry),
             disk_used_ratio: disk.map(|disk| disk.used_ratio),
             disk_high_ratio: disk.and_then(|disk| disk.high_ratio),
             disk_free_bytes: disk.map(|disk| disk.free_bytes),

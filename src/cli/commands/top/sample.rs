@@ -2,6 +2,8 @@
 
 use std::time::Instant;
 
+use serde::Serialize;
+
 use super::latency::Buckets;
 use crate::service::DiskUse;
 
@@ -62,8 +64,16 @@ pub(super) struct ServerMetrics {
     pub(super) read_latency: Buckets,
     pub(super) http_connections: u64,
     pub(super) grpc_connections: u64,
+    /// `None` without a schema registry.
+    pub(super) registry: Option<RegistrySize>,
     /// When the server process started, in Unix seconds. A new process starts its counters again.
     pub(super) started_s: Option<f64>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(super) struct RegistrySize {
+    pub(super) subjects: u64,
+    pub(super) versions: u64,
 }
 
 impl Health {

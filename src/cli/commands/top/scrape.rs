@@ -6,7 +6,7 @@ use std::time::Instant;
 use serde::Deserialize;
 
 use super::latency::{Bucket, Buckets};
-use super::sample::{Counters, Disk, Health, Sample, ServerMetrics};
+use super::sample::{Counters, Disk, Health, RegistrySize, Sample, ServerMetrics};
 use crate::log::LogName;
 
 /// The values of a server's metrics, by series: the name with its labels, as the server writes it.
@@ -80,6 +80,7 @@ impl MetricValues<'_> {
                 read_latency: self.buckets("proglog_read_duration_seconds"),
                 http_connections: self.count("proglog_connections{protocol=\"http\"}")?,
                 grpc_connections: self.count("proglog_connections{protocol=\"grpc\"}")?,
+                registry: self.registry(),
                 started_s: self.value("process_start_time_seconds"),
             }),
         };
@@ -99,6 +100,13 @@ impl MetricValues<'_> {
         let why = about.and_then(|about| about.refusal.as_ref()).map(|why| why.detail.clone());
         let untold = || "appends are rejected; the server's log and /readyz say why".to_owned();
         Some(Health::of_server((!is_writable).then(|| why.unwrap_or_else(untold))))
+    }
+
+    fn registry(&self) -> Option<RegistrySize> {
+        Some(RegistrySize {
+            subjects: self.count("proglog_registry_subjects")?,
+            versions: self.count("proglog_registry_versions")?,
+        })
     }
 
     fn disk(&self) -> Option<Disk> {

@@ -117,6 +117,7 @@ pub(super) mod testing {
                 read_latency: buckets,
                 http_connections: 1,
                 grpc_connections: 2,
+                registry: None,
                 started_s: Some(1.0),
             }),
             ..of_directory()

@@ -244,6 +244,12 @@ pub enum CatalogError {
         /// The topic's name.
         name: String,
     },
+    /// Only the server's schema registry may append to the topic.
+    #[error("topic `{name}` belongs to the server's schema registry: nothing was appended")]
+    TopicReserved {
+        /// The topic's name.
+        name: String,
+    },
 }
 
 fn obstacle(n_members: u64) -> String {
@@ -314,6 +320,7 @@ impl CatalogError {
             CatalogError::TopicReplacing { .. } => "topic_replacing",
             CatalogError::TopicBusy { .. } => "topic_busy",
             CatalogError::TopicPaused { .. } => "topic_paused",
+            CatalogError::TopicReserved { .. } => "topic_reserved",
             CatalogError::Transaction(error) => error.code(),
         }
     }

@@ -1,0 +1,135 @@
+//! What a handler works with: a request, a snapshot of the topic, and the rules for who may do what.
+//!
+//! The subjects `TOPIC-key` and `TOPIC-value` go by the permissions on their topic, and all else by those on `_schemas`.
+
+use std::collections::HashMap;
+
+use serde::Serialize;
+
+use super::error::{ApiError, INVALID_VERSION, NO_VERSION, Result, STORE_FAILED};
+use super::ids::ForeignIds;
+use super::request::Request;
+use crate::decoding::{Contents, Registered, split_context};
+use crate::log::LogName;
+use crate::security::Action;
+use crate::service::NewRecord;
+use crate::service::audit::Event;
+
+pub(super) struct Call<'a> {
+    pub(super) request: &'a Request,
+    pub(super) contents: &'a Contents,
+    /// Why schemas may be missing from the contents.
+    pub(super) problem: Option<&'a str>,
+    /// Whether the contents have all acknowledged changes. If not, a failed call is repeated.
+    pub(super) is_confirmed: bool,
+    pub(super) schemas_topic: &'a LogName,
+    pub(super) foreign_ids: ForeignIds<'a>,
+}
+
+/// What a handler has decided. The response holds once the records are appended.
+#[derive(Default)]
+pub(super) struct Outcome {
+    pub(super) body: String,
+    pub(super) records: Vec<NewRecord>,
+    pub(super) event: Option<Event>,
+}
+
+impl Outcome {
+    pub(super) fn of(response: &impl Serialize) -> Outcome {
+        Outcome { body: serde_json::to_string(response).unwrap_or_default(), ..Outcome::default() }
+    }
+}
+
+impl<'a> Call<'a> {
+    /// Fails if a missing record could make the response wrong.
+    pub(super) fn require_complete(&self) -> Result<()> {
+        self.problem.map_or(Ok(()), |problem| {
+            Err(ApiError::new(STORE_FAILED, format!("Schemas may be missing, since {problem}")))
+        })
+    }
+
+    /// The versions of a subject that aren't soft-deleted, the newest first.
+    pub(super) fn live(&self, subject: &str) -> impl Iterator<Item = &'a Registered> + use<'a> {
+        self.contents.versions(subject).rev().filter(|it| !it.is_deleted)
+    }
+
+    /// The version that the path names.
+    pub(super) fn version(&self, includes_deleted: bool) -> Result<&'a Registered> {
+        let subject = self.request.subject();
+        let text = self.request.segment("{version}").unwrap_or_default();
+        let number = match text.parse::<i32>() {
+            Ok(number @ 1..) => Some(number),
+            _ if text == "-1" || text.eq_ignore_ascii_case("latest") => None,
+            _ => {
+                let message = format!(
+                    "The specified version '{text}' is not a valid version id: use `latest`, or 1 to {}",
+                    i32::MAX
+                );
+                return Err(ApiError::new(INVALID_VERSION, message));
+            }
+        };
+        let is_listed = |it: &&Registered| includes_deleted || !it.is_deleted;
+        let newest = self.contents.versions(&subject).rfind(is_listed);
+        let newest = newest.ok_or_else(|| ApiError::no_subject(&subject))?;
+        let Some(number) = number else { return self.require_complete().map(|()| newest) };
+        let found = self.contents.version(&subject, number).filter(is_listed);
+        found.ok_or_else(|| ApiError::new(NO_VERSION, format!("Version {number} not found")))
+    }
+
+    /// Each reference of a stored schema: the version that has it, and the one that it names.
+    pub(super) fn references(&self) -> impl Iterator<Item = (&'a Registered, &'a Registered)> {
+        let contents = self.contents;
+        contents.since(0).flat_map(move |user| {
+            user.definition.all_references().iter().filter_map(move |it| {
+                Some((user, contents.version(&it.subject_for(&user.subject), it.version)?))
+            })
+        })
+    }
+
+    /// The topic whose permissions apply to a subject.
+    fn topic_of(&self, subject: &str) -> LogName {
+        let name = split_context(subject).1;
+        let topic = name.strip_suffix("-value").or_else(|| name.strip_suffix("-key"));
+        let topic = topic.and_then(|topic| LogName::parse_topic(topic).ok());
+        topic.unwrap_or_else(|| self.schemas_topic.clone())
+    }
+
+    /// An empty subject stands for the global settings.
+    pub(super) fn require(&self, subject: &str, action: Action) -> Result<()> {
+        Ok(self.request.caller.require(&self.topic_of(subject), action)?)
+    }
+
+    pub(super) fn may(&self, subject: &str, action: Action) -> bool {
+        self.request.caller.may(&self.topic_of(subject), action)
+    }
+
+    /// A consumer of `_schemas` can read all subjects in that topic anyway.
+    pub(super) fn may_read(&self, subject: &str) -> bool {
+        self.may(subject, Action::Consume)
+            || self.may(subject, Action::Produce)
+            || self.request.caller.may(self.schemas_topic, Action::Consume)
+    }
+
+    pub(super) fn require_read(&self, subject: &str) -> Result<()> {
+        if self.may_read(subject) { Ok(()) } else { self.require(subject, Action::Consume) }
+    }
+
+    /// Like [`Call::require_read`], for one version, if that exists. Whoever may read a schema may read its references.
+    pub(super) fn require_version(&self, subject: &str, found: Option<&Registered>) -> Result<()> {
+        if self.may_read(subject) {
+            return Ok(());
+        }
+        let mut users = HashMap::<_, Vec<_>>::new();
+        for (user, used) in self.references() {
+            users.entry((&*used.subject, used.version())).or_default().push(user);
+        }
+        let mut pending = Vec::from_iter(found);
+        while let Some(used) = pending.pop() {
+            if self.may_read(&used.subject) {
+                return Ok(());
+            }
+            pending.extend(users.remove(&(&*used.subject, used.version())).unwrap_or_default());
+        }
+        self.require(subject, Action::Consume)
+    }
+}

@@ -1,0 +1,313 @@
+//! The handlers that get a schema: they register it, look it up, or test its compatibility.
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::call::{Call, Outcome};
+use super::error::{ApiError, INCOMPATIBLE, NO_SCHEMA, NOT_PERMITTED, Result};
+use super::identity::{Identity, is_descriptor, is_spelled_alike, parse};
+use super::ids::holders;
+use super::queries::describe;
+use super::records::{essence, record, version_fields};
+use super::schemas::{Schema, Steps};
+use super::settings::{LEVEL, MAX_NAME_BYTES, MODE, require_room, require_writable};
+use crate::decoding::{Definition, Key, MAX_REFERENCES, Registered, parse_untrusted, plain_guid};
+use crate::security::Action;
+
+/// The most text of earlier versions, with their references, that one check of compatibility parses.
+const MAX_CHECKED_BYTES: usize = 64 << 20;
+
+/// The body of a request.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Submission {
+    #[serde(flatten)]
+    definition: Definition,
+    /// Clients send 0 or -1 for none.
+    id: Option<i64>,
+    version: Option<i64>,
+    #[serde(default)]
+    metadata: Value,
+    #[serde(default)]
+    rule_set: Value,
+}
+
+impl Submission {
+    /// Parses the body. A reference to the latest version gets that version's number, so that it never changes.
+    fn of(call: &Call<'_>, subject: &str) -> Result<Submission> {
+        let mut submission: Submission = parse_untrusted(&call.request.body).map_err(|error| {
+            ApiError::invalid_schema(format!(
+                r#"the body has to be JSON such as {{"schema": "\"string\""}}: {error}"#
+            ))
+        })?;
+        let references = submission.definition.references.get_or_insert_default();
+        if references.len() > MAX_REFERENCES
+            || references.iter().any(|it| it.name.len().max(it.subject.len()) > MAX_NAME_BYTES)
+        {
+            return Err(ApiError::invalid_schema(format!(
+                "it may have {MAX_REFERENCES} references, with names and subjects of {MAX_NAME_BYTES} bytes"
+            )));
+        }
+        for reference in references {
+            let used = reference.subject_for(subject);
+            if reference.version == -1
+                && let Some(latest) = call.live(&used).next()
+            {
+                reference.version = latest.version();
+            }
+            // A reference makes its target readable, so it must be so already.
+            call.require_version(&used, call.contents.version(&used, reference.version))?;
+        }
+        Ok(submission)
+    }
+
+    fn parse(&self, call: &Call<'_>, subject: &str) -> Result<(Schema, Identity)> {
+        let parsed = parse(call.contents, subject, &self.definition);
+        let schema = parsed.map_err(ApiError::invalid_schema)?.schema;
+        let identity = Identity::of(call.contents, subject, &self.definition, &schema);
+        Ok((schema, identity))
+    }
+
+    /// The versions that have the metadata and the rules of this request, if it has any. The newest comes first.
+    fn candidates<'a>(&self, call: &Call<'a>, subject: &str) -> Vec<&'a Registered> {
+        let mut versions = Vec::from_iter(call.contents.versions(subject).rev());
+        for (name, value) in [("metadata", &self.metadata), ("ruleSet", &self.rule_set)] {
+            if let wanted @ Some(_) = essence(value) {
+                versions.retain(|it| it.other_fields().get(name).and_then(essence) == wanted);
+            }
+        }
+        versions
+    }
+
+    /// Finds the schema without parsing it. So a producer goes on with a stored schema that this registry finds invalid.
+    fn find_spelling<'a>(&self, among: &[&'a Registered]) -> Option<&'a Registered> {
+        among.iter().copied().find(|it| is_spelled_alike(&it.definition, &self.definition))
+    }
+
+    /// Finds the schema in any spelling. Two Protobuf texts with the same messages may differ in their options, so they
+    /// match only in a lookup.
+    fn find<'a>(
+        &self,
+        call: &Call<'_>,
+        identity: &Identity,
+        among: &[&'a Registered],
+        is_lookup: bool,
+    ) -> Option<&'a Registered> {
+        let has_messages = |it: &&Registered| {
+            identity.has_messages_of(call.contents, it)
+                && (is_lookup || is_descriptor(&it.definition) != is_descriptor(&self.definition))
+        };
+        let same = among.iter().copied().find(|it| identity.is_of(call.contents, it));
+        same.or_else(|| among.iter().copied().find(has_messages))
+    }
+
+    /// Rejects what a new version can't have.
+    fn check_new(&self, call: &Call<'_>, subject: &str) -> Result<()> {
+        require_writable(call, Some(subject))?;
+        require_room(call)?;
+        if essence(&self.metadata).or(essence(&self.rule_set)).is_some() {
+            let message = "This registry stores no new metadata and rule sets: leave them out";
+            return Err(ApiError::new(NOT_PERMITTED, message));
+        }
+        // Other registries pass rules on to a new version. Dropping one could turn off encryption.
+        let latest = call.live(subject).next().map(Registered::other_fields);
+        let sources = [latest, LEVEL.stored(call, Some(subject)), LEVEL.stored(call, None)];
+        for fields in sources.iter().flatten() {
+            let rules = ["ruleSet", "defaultRuleSet", "overrideRuleSet"].map(|it| fields.get(it));
+            if rules.into_iter().flatten().any(|it| essence(it).is_some()) {
+                let message = "A rule set applies to this subject, and this registry can't pass it on to a new \
+                               version: use another subject, or delete the version or the level that has it";
+                return Err(ApiError::new(NOT_PERMITTED, message));
+            }
+        }
+        for reference in self.definition.all_references() {
+            let used = call.contents.version(&reference.subject_for(subject), reference.version);
+            if used.is_some_and(|it| it.is_deleted) {
+                let cause = format!("its reference `{}` is soft-deleted", reference.name);
+                return Err(ApiError::invalid_schema(cause));
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn register(call: &Call<'_>) -> Result<Outcome> {
+    let subject = call.request.subject();
+    call.require(&subject, Action::Produce)?;
+    let submission = Submission::of(call, &subject)?;
+    let is_import = MODE.applied(call, Some(&subject)) == "IMPORT";
+    let id = requested_number("id", submission.id, is_import)?.map(i32::cast_unsigned);
+    let version = requested_number("version", submission.version, false)?;
+
+    let mut versions = submission.candidates(call, &subject);
+    versions.retain(|it| {
+        !it.is_deleted
+            && id.is_none_or(|id| id == it.number())
+            && version.is_none_or(|version| version == it.version())
+    });
+    if let Some(found) = submission.find_spelling(&versions) {
+        return Ok(registered(found));
+    }
+    let (schema, identity) = submission.parse(call, &subject)?;
+    if let Some(found) = submission.find(call, &identity, &versions, false) {
+        return Ok(registered(found));
+    }
+
+    submission.check_new(call, &subject)?;
+    let newest = call.contents.version(&subject, -1).map_or(0, Registered::version);
+    let next = newest.checked_add(1);
+    let Some(version) = version.or(next) else {
+        return Err(ApiError::new(NOT_PERMITTED, "The subject has reached the highest version"));
+    };
+    let id = match (is_import, id) {
+        (true, Some(id)) => check_import(call, &submission, &identity, version, id).map(|()| id)?,
+        (false, None) if Some(version) == next => {
+            if let Some(reason) = incompatibility(call, &subject, &schema, None) {
+                let message = format!(
+                    "Schema being registered is incompatible with an earlier schema for subject '{subject}': {reason}"
+                );
+                return Err(ApiError::new(INCOMPATIBLE, message));
+            }
+            call.foreign_ids.assign(&identity)
+        }
+        _ => {
+            let message = "A new version needs an `id` in the mode IMPORT, and can't choose its `id` or its \
+                           `version` in another mode";
+            return Err(ApiError::new(NOT_PERMITTED, message));
+        }
+    };
+    Ok(store(call, &subject, version, id, submission.definition))
+}
+
+/// An id or a version that the client has asked for. Unless `is_strict`, 0 and -1 stand for none.
+fn requested_number(name: &str, number: Option<i64>, is_strict: bool) -> Result<Option<i32>> {
+    match number.map(i32::try_from) {
+        Some(Ok(number @ 1..)) => Ok(Some(number)),
+        Some(Ok(-1 | 0)) if !is_strict => Ok(None),
+        None => Ok(None),
+        _ => Err(ApiError::new(NOT_PERMITTED, format!("`{name}` has to be 1 to {}", i32::MAX))),
+    }
+}
+
+/// Fails if the id or the version belongs to another schema.
+fn check_import(
+    call: &Call<'_>,
+    submission: &Submission,
+    identity: &Identity,
+    version: i32,
+    id: u32,
+) -> Result<()> {
+    let differs = |it: &Registered| {
+        submission
+            .find_spelling(&[it])
+            .or_else(|| submission.find(call, identity, &[it], false))
+            .is_none()
+    };
+    let old = call.contents.version(&call.request.subject(), version);
+    let taken = if holders(call.contents, id).any(differs) {
+        format!("The id {id}")
+    } else if old.is_some_and(|old| old.number() != id) {
+        format!("Version {version}")
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::new(NOT_PERMITTED, format!("{taken} belongs to another schema")))
+}
+
+fn store(call: &Call<'_>, subject: &str, version: i32, id: u32, mut new: Definition) -> Outcome {
+    // An id keeps its first text, since other registries take any other for a second schema.
+    if let Some(holder) = holders(call.contents, id).next() {
+        new.schema.clone_from(&holder.definition.schema);
+    }
+    let mut fields = version_fields(subject, version, id, &new);
+    fields.insert("deleted".to_owned(), false.into());
+    let records = vec![record(&Key::Version(subject.to_owned(), version), fields)];
+    let response = json!({"id": id, "version": version, "guid": plain_guid(&new).to_string()});
+    Outcome { records, ..Outcome::of(&response) }
+}
+
+fn registered(stored: &Registered) -> Outcome {
+    let guid = stored.guid().map(|guid| guid.to_string());
+    Outcome::of(&json!({"id": stored.number(), "version": stored.version(), "guid": guid}))
+}
+
+pub(super) fn look_up(call: &Call<'_>) -> Result<Outcome> {
+    let subject = call.request.subject();
+    call.require_read(&subject)?;
+    let includes_deleted = call.request.flag("deleted");
+    let is_listed = |it: &Registered| includes_deleted || !it.is_deleted;
+    if !call.contents.versions(&subject).any(is_listed) {
+        return Err(ApiError::no_subject(&subject));
+    }
+    let submission = Submission::of(call, &subject)?;
+    let mut versions = submission.candidates(call, &subject);
+    versions.retain(|it| is_listed(it));
+    let mut found = submission.find_spelling(&versions);
+    if found.is_none() {
+        let (_, identity) = submission.parse(call, &subject)?;
+        found = submission.find(call, &identity, &versions, true);
+    }
+    let found = found.ok_or_else(|| ApiError::new(NO_SCHEMA, "Schema not found"))?;
+    Ok(Outcome::of(&describe(call, found)?))
+}
+
+pub(super) fn test_compatibility(call: &Call<'_>) -> Result<Outcome> {
+    let subject = call.request.subject();
+    call.require_read(&subject)?;
+    call.require_complete()?;
+    let version = call.request.segment("{version}").map(|_| call.version(false)).transpose()?;
+    let (schema, _) = Submission::of(call, &subject)?.parse(call, &subject)?;
+    let reason = incompatibility(call, &subject, &schema, version);
+    let mut response = json!({"is_compatible": reason.is_none()});
+    if call.request.flag("verbose") {
+        response["messages"] = json!(reason.as_slice());
+    }
+    Ok(Outcome::of(&response))
+}
+
+/// Why the subject's level doesn't allow a schema after its earlier versions, or after `only` that one.
+fn incompatibility(
+    call: &Call<'_>,
+    subject: &str,
+    new: &Schema,
+    only: Option<&Registered>,
+) -> Option<String> {
+    let level = LEVEL.applied(call, Some(subject));
+    let earlier = match only {
+        _ if level == "NONE" => return None,
+        Some(only) => vec![only],
+        None if level.ends_with("TRANSITIVE") => call.live(subject).collect(),
+        None => call.live(subject).take(1).collect(),
+    };
+    let undecided = |cause: String| {
+        Some(format!("{cause}, so the check can't decide; the compatibility level NONE skips it"))
+    };
+    let mut steps = Steps::default();
+    let mut n_bytes = 0;
+    for stored in earlier {
+        let version = stored.version();
+        if n_bytes > MAX_CHECKED_BYTES {
+            return undecided(format!("its versions have over {} MiB", MAX_CHECKED_BYTES >> 20));
+        }
+        let old = match parse(call.contents, subject, &stored.definition) {
+            Ok(old) => old,
+            Err(cause) => return undecided(format!("version {version} is invalid ({cause})")),
+        };
+        n_bytes += old.text_bytes;
+        if !level.starts_with("FORWARD")
+            && let Err(why) = new.check_reads(&old.schema, &mut steps)
+        {
+            return Some(format!(
+                "at the level {level}, with the new schema as the reader and version {version} as the writer, {why}"
+            ));
+        }
+        if !level.starts_with("BACKWARD")
+            && let Err(why) = old.schema.check_reads(new, &mut steps)
+        {
+            return Some(format!(
+                "at the level {level}, with version {version} as the reader and the new schema as the writer, {why}"
+            ));
+        }
+    }
+    None
+}
