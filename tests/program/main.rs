@@ -15,6 +15,7 @@ mod grpc;
 mod health;
 mod http;
 mod moving;
+mod registry;
 mod released;
 mod restoring;
 mod security;

@@ -7,6 +7,7 @@
 //! - `size_limits`: topics whose records are removed by size, by compaction and by DeleteRecords
 //! - `repairs`: nodes repair damaged segments from their peers
 //! - `restoring`: a topic is restored, with a fault during each request
+//! - `registry`: all nodes serve a schema registry
 //! - `bucket`: clusters that keep a backup in a faulty bucket, and evict their records
 //! - `standstills`: cases in which a cluster with a quorum might stand still, or diverge in silence
 //!
@@ -53,6 +54,7 @@ mod progress;
 mod random;
 mod random_faults;
 mod reading;
+mod registry;
 mod repairs;
 #[path = "../support/restore_source.rs"]
 mod restore_source;

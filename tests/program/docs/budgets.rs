@@ -14,7 +14,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("README.md", 1100),
     // Raised from 1,200 for custom models and large policies.
     // Raised from 1,300 for the rule that a restore needs.
-    ("access-lists.md", 1350),
+    // Raised from 1,350 for the link to the rules of the schema registry.
+    ("access-lists.md", 1370),
     // Raised from 2,300 for the weekly backups, which keep its size bounded.
     ("backup.md", 2450),
     // Raised from 2,600 for the remedy for each failure of a bucket.
@@ -57,6 +58,7 @@ const BUDGETS: &[(&str, usize)] = &[
     ("operations.md", 2400),
     // Raised from 800 for where proglog stays behind Kafka, and why.
     ("performance.md", 900),
+    ("registry.md", 900),
     // Raised from 1,400 for the tables of limits, which tests check.
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.
     // Its table of memory includes the open logs, whose number follows from the limit of open files.

@@ -38,6 +38,7 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
         CatalogError::TopicRestoring { name: name() },
         CatalogError::TopicReplacing { name: name() },
         CatalogError::TopicBusy { name: name() },
+        CatalogError::TopicReserved { name: name() },
         CatalogError::TopicPaused { name: name() },
         CatalogError::BadRestore { reason: name() },
         CatalogError::BeyondRetention { name: name(), reason: name() },

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{Markdown, names, sentence};
-use crate::http::support::Server;
+use crate::broker::support::block_on;
+use crate::servers::Servers;
 
 /// Returns the members of an object, sorted by name. Any other value has none.
 fn members(object: &Value) -> BTreeMap<&str, &Value> {
@@ -86,6 +87,31 @@ fn add_routes(page: &mut Markdown, routes: &[(String, &Value)]) {
     }
 }
 
+/// The routes of the registry share their parameters, so two tables have them all.
+fn add_registry(page: &mut Markdown, routes: &[(String, &Value)]) {
+    page.heading(2, "Schema registry");
+    page.text(
+        "These routes exist only with `--registry`; see docs/registry.md. They follow Confluent's API: they have no \
+         HEAD, they ignore unknown parameters, and an error has `error_code` and `message`.",
+    );
+    let mut meanings = BTreeMap::new();
+    let mut rows = Vec::new();
+    for (route, operation) in routes {
+        let parameters = || items(&operation["parameters"]);
+        meanings.extend(parameters().map(|it| (it["name"].as_str(), description(it))));
+        let query =
+            parameters().filter(|it| it["in"] == "query").filter_map(|it| it["name"].as_str());
+        rows.push([
+            names([route]),
+            names(query),
+            sentence(operation["summary"].as_str().expect("a summary")),
+        ]);
+    }
+    page.table(["route", "query", "meaning"], rows);
+    let rows = meanings.into_iter().map(|(name, meaning)| [names(name), sentence(meaning)]);
+    page.table(["parameter", "meaning"], rows.collect());
+}
+
 fn add_fields(page: &mut Markdown, schema: &Value) {
     let fields = members(&schema["properties"]).into_iter();
     let rows = fields.map(|(name, it)| [names([name]), type_of(it), description(it).to_owned()]);
@@ -102,13 +128,15 @@ fn add_fields(page: &mut Markdown, schema: &Value) {
 
 #[test]
 fn the_page_has_every_route_and_document() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let server = Server::of_dir(dir.path());
-    let document = server.send("GET", "/openapi.json", "").json();
-    server.stop();
+    let servers = block_on(Servers::standalone(&["--registry"]));
+    let (_, document) = block_on(servers.get(0, "/openapi.json")).expect("a response");
+    let document: Value = serde_json::from_str(&document).expect("JSON");
     let mut page = Markdown::default();
     page.text(description(&document["info"]));
-    add_routes(&mut page, &routes(&document));
+    let (of_registry, others): (Vec<_>, Vec<_>) =
+        routes(&document).into_iter().partition(|(_, it)| it["tags"][0] == "registry");
+    add_routes(&mut page, &others);
+    add_registry(&mut page, &of_registry);
     page.heading(2, "Documents");
     for (name, schema) in members(&document["components"]["schemas"]) {
         page.heading(3, name);
