@@ -47,15 +47,11 @@ def forward(method: str, path: str, body: bytes) -> Response:
 
 
 @contextlib.contextmanager
-def real() -> Iterator[Respond]:
+def running() -> Iterator[None]:
+    """Runs the real one at ADDRESS, with the server at KAFKA as its broker."""
     host, port = ADDRESS.split(":")
     settings = f"BOOTSTRAP_URI={KAFKA} HOST={host} PORT={port} ADVERTISED_HOSTNAME={host} KARAPACE_REGISTRY=true"
     settings += " WAITING_TIME_BEFORE_ACTING_AS_MASTER_MS=100"
-    responses: dict[str, Response] = {}
-
-    def respond(method: str, path: str, body: bytes) -> Response:
-        responses[name_of(method, path, body)] = response = forward(method, path, body)
-        return response
 
     def takes_writes() -> bool:
         return listens(ADDRESS) and forward("PUT", "/config", b'{"compatibility":"BACKWARD"}')[0] == 200
@@ -63,6 +59,18 @@ def real() -> Iterator[Respond]:
     variables = " ".join(f"KARAPACE_{setting}" for setting in settings.split())
     with background(f"env {variables} {PYTHON} -m karapace >>served 2>&1"):
         wait_until("Karapace takes writes", takes_writes)
+        yield
+
+
+@contextlib.contextmanager
+def real() -> Iterator[Respond]:
+    responses: dict[str, Response] = {}
+
+    def respond(method: str, path: str, body: bytes) -> Response:
+        responses[name_of(method, path, body)] = response = forward(method, path, body)
+        return response
+
+    with running():
         yield respond
     if os.environ.get("PROGLOG_BLESS"):
         (RECORDING / "responses.json").write_text(json.dumps(responses, indent=1, sort_keys=True) + "\n")

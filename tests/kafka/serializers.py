@@ -61,24 +61,24 @@ def write_and_read(topic: str, values: list[bytes], read: Callable[[bytes, Seria
     return [read(message.value(), of_value(topic)) for message in consume(topic, len(values), topic)]
 
 
-def orders(client: SchemaRegistryClient) -> list[dict]:
+def orders(client: SchemaRegistryClient, conf: dict = BY_TOPIC) -> list[dict]:
     """The topic of the guide. Returns its keys and values."""
     total = logical("bytes", "decimal", precision=9, scale=2)
     schema = avro_record("Order", id="long", customer="string", total=total, day=logical("int", "date"))
-    write_key = AvroSerializer(client, '"string"', conf=BY_TOPIC)
-    write_value = AvroSerializer(client, json.dumps(schema), conf=BY_TOPIC)
+    write_key = AvroSerializer(client, '"string"', conf=conf)
+    write_value = AvroSerializer(client, json.dumps(schema), conf=conf)
     of_key = SerializationContext("orders", MessageField.KEY)
     records = []
     for number, customer, amount in (4710, "ann", "5.00"), (4711, "bob", "19.90"), (4712, "ann", "7.50"):
         order = {"id": number, "customer": customer, "total": Decimal(amount), "day": date(2026, 12, 19)}
         records.append({"key": write_key(customer, of_key), "value": write_value(order, of_value("orders"))})
     produce("orders", records)
-    read = AvroDeserializer(client, conf=BY_TOPIC)
+    read = AvroDeserializer(client, conf=conf)
     messages = consume("orders", len(records), "orders")
     return [{"key": read(it.key(), of_key), "value": read(it.value(), of_value("orders"))} for it in messages]
 
 
-def shipments(client: SchemaRegistryClient) -> list[dict]:
+def shipments(client: SchemaRegistryClient, conf: dict = BY_TOPIC) -> list[dict]:
     client.register_schema("address", Schema(json.dumps(avro_record("shop.Address", city="string")), "AVRO"))
     parcel = avro_record("Parcel", kilos="float", inner=["null", "Parcel"])
     fields = {
@@ -104,9 +104,9 @@ def shipments(client: SchemaRegistryClient) -> list[dict]:
     for added in [], [{"name": "note", "type": ["null", "string"], "default": None}]:
         text = json.dumps({**schema, "fields": schema["fields"] + added})
         version = Schema(text, "AVRO", [SchemaReference("shop.Address", "address", 1)])
-        write = AvroSerializer(client, version, conf=BY_TOPIC)
+        write = AvroSerializer(client, version, conf=conf)
         values.append(write({**shipment, "note": "fragile"}, of_value("shipments")))
-    return write_and_read("shipments", values, AvroDeserializer(client, conf=BY_TOPIC))
+    return write_and_read("shipments", values, AvroDeserializer(client, conf=conf))
 
 
 def message_classes(added: str) -> Callable[[str], type]:
@@ -121,7 +121,7 @@ def message_classes(added: str) -> Callable[[str], type]:
     return lambda name: message_factory.GetMessageClass(pool.FindMessageTypeByName(f"shop.{name}"))
 
 
-def payments(client: SchemaRegistryClient) -> list[dict]:
+def payments(client: SchemaRegistryClient, conf: dict = BY_TOPIC) -> list[dict]:
     payment = {
         "order_id": 2**64 - 1,
         "amount": {"currency": "€", "cents": -(2**53) - 1},
@@ -138,19 +138,19 @@ def payments(client: SchemaRegistryClient) -> list[dict]:
         second("Refund")(order_id=4711),
         second("Payment.Fee")(rate=2.5),
     ]
-    values = [ProtobufSerializer(type(it), client, BY_TOPIC)(it, of_value("payments")) for it in messages]
-    readers = iter([ProtobufDeserializer(type(it), BY_TOPIC) for it in messages])
+    values = [ProtobufSerializer(type(it), client, conf)(it, of_value("payments")) for it in messages]
+    readers = iter([ProtobufDeserializer(type(it), conf) for it in messages])
     read = write_and_read("payments", values, lambda *record: next(readers)(*record))
     return [json_format.MessageToDict(it, preserving_proto_field_name=True) for it in read]
 
 
-def reviews(client: SchemaRegistryClient) -> list[dict]:
+def reviews(client: SchemaRegistryClient, conf: dict = BY_TOPIC) -> list[dict]:
     author = {"type": "object", "properties": {"name": {"type": "string"}}}
     properties = {"id": {"type": "integer"}, "by": author}
     values = []
     for added, more in ({}, {}), ({"stars": {"type": "array"}}, {"stars": [4.5, None]}):
         schema = {"title": "Review", "type": "object", "properties": properties | added, "additionalProperties": False}
         version = Schema(json.dumps(schema), "JSON")
-        write = JSONSerializer(version, client, conf=BY_TOPIC)
+        write = JSONSerializer(version, client, conf=conf)
         values.append(write({"id": 2**63 - 1, "by": {"name": "Müller"}, **more}, of_value("reviews")))
-    return write_and_read("reviews", values, JSONDeserializer(None, schema_registry_client=client, conf=BY_TOPIC))
+    return write_and_read("reviews", values, JSONDeserializer(None, schema_registry_client=client, conf=conf))
