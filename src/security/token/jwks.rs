@@ -59,10 +59,11 @@ impl Jwks {
         self.0.iter().any(|key| key["kty"] == "oct")
     }
 
-    /// Whether there are keys, and all are for algorithms or purposes that aren't supported here.
+    /// Whether there are keys, and all are shared secrets, or for algorithms or purposes that aren't supported here.
     pub(super) fn has_only_other_keys(&self) -> bool {
         let is_other = |key: &Value| {
-            key["kty"].is_string() && key.as_object().is_some_and(|it| Jwk(it).algorithm().is_err())
+            let algorithm = key.as_object().map(|it| Jwk(it).algorithm());
+            key["kty"].is_string() && matches!(algorithm, Some(Err(_) | Ok(Algorithm::Hs256)))
         };
         !self.0.is_empty() && self.0.iter().all(is_other)
     }

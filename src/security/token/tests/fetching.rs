@@ -120,16 +120,21 @@ async fn the_last_keys_outlast_nonsense_and_silence() {
 async fn a_dropped_key_goes_even_if_its_successor_cannot_be_used() {
     let dir = TestDir::new();
     let pair = dir.ed25519("key");
-    let provider = Arc::<Provider>::default();
-    provider.publish(&[jwk(&pair, "a")]);
-    let verifier = provider.verifier(&[]);
-    log_in(&verifier, &token(&pair, "a")).await.expect("a login");
-    provider.publish(&[json!({"kty": "EC", "crv": "P-384", "kid": "b", "x": "AA", "y": "AA"})]);
-    verifier.providers()[0].request_fetch();
-    sleep(Duration::from_secs(1)).await;
-    assert_eq!(check(&verifier, &token(&pair, "a")), Err(TokenError::UnknownKey));
-    let problem = verifier.providers()[0].problem().expect("a problem");
-    assert!(problem.contains("has no key for"), "{problem}");
+    let unsupported = json!({"kty": "EC", "crv": "P-384", "kid": "b", "x": "AA", "y": "AA"});
+    let secret = json!({"kty": "oct", "kid": "s", "k": base64url(SECRET)});
+    for successor in [unsupported, secret] {
+        let provider = Arc::<Provider>::default();
+        provider.publish(&[jwk(&pair, "a")]);
+        let verifier = provider.verifier(&[]);
+        log_in(&verifier, &token(&pair, "a")).await.expect("a login");
+
+        provider.publish(&[successor]);
+        verifier.providers()[0].request_fetch();
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(check(&verifier, &token(&pair, "a")), Err(TokenError::UnknownKey));
+        let problem = verifier.providers()[0].problem().expect("a problem");
+        assert!(problem.contains("has no key for"), "{problem}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
