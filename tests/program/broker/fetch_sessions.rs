@@ -235,13 +235,18 @@ fn idle_partitions_of_a_session_leave_room_for_records() {
     let mut admin = broker.connect();
     admin.create_topic("wide", 30, &[]).expect("created");
     let wanted = positions("wide", 30);
-    // The fields of all partitions would exceed this limit.
-    let mut client = Client { max_bytes: 1000, ..Client::new(broker.connect(), 12) };
-    assert_eq!(client.news(&wanted).len(), 30);
+    // The fields of all partitions would exceed the first limit, and nearly fill the second.
+    let mut clients =
+        [1000, 1500].map(|max_bytes| Client { max_bytes, ..Client::new(broker.connect(), 12) });
+    for client in &mut clients {
+        assert_eq!(client.news(&wanted).len(), 30);
+    }
     for _ in 0..3 {
         produce(&mut admin, "wide").expect("stored");
     }
-    assert_eq!(client.news(&wanted), [Ok(([3, 3, 0], vec![0, 1, 2]))]);
+    for client in &mut clients {
+        assert_eq!(client.news(&wanted), [Ok(([3, 3, 0], vec![0, 1, 2]))]);
+    }
 }
 
 #[test]

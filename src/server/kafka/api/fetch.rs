@@ -208,10 +208,8 @@ fn bytes_of_fields(topics: &Topics<FetchPartition>) -> usize {
 fn room_for_batches(fetch: &Fetch, field_bytes: usize) -> usize {
     let limit = fetch.max_bytes.max(0) as usize;
     // An incremental response leaves out the idle partitions. Thousands of them must not reduce it to one record.
-    if matches!(fetch.session, SessionUse::Incremental { .. }) && field_bytes >= limit {
-        return limit / 2;
-    }
-    limit.saturating_sub(field_bytes)
+    let is_incremental = matches!(fetch.session, SessionUse::Incremental { .. });
+    limit.saturating_sub(field_bytes).max(if is_incremental { limit / 2 } else { 0 })
 }
 
 /// Writes the body of a response. An incremental one leaves out the partitions about which it has nothing new.
