@@ -379,19 +379,27 @@ fn a_copy_counts_no_more_than_its_source_and_takes_about_its_space() {
 
 #[test]
 fn a_copy_of_javas_batches_takes_at_most_a_tenth_more_space() {
-    let broker = start(&[]);
-    let record = Record { timestamp: 1_700_000_000_000, ..Record::of(&[b'v'; 100]) };
-    for _ in 0..5 {
-        send(&broker, &Batch::of(&vec![record.clone(); 145]));
+    // The values are random, so that compressing them gains nothing.
+    let mut random = fastrand::Rng::with_seed(1);
+    for (value_bytes, n_records) in [(100, 145), (50, 275), (30, 420)] {
+        let broker = start(&[]);
+        for _ in 0..5 {
+            let record = |_| {
+                let value = Vec::from_iter((0..value_bytes).map(|_| random.u8(..)));
+                Record { timestamp: 1_700_000_000_000, ..Record::of(&value) }
+            };
+            send(&broker, &Batch::of(&Vec::from_iter((0..n_records).map(record))));
+        }
+        let dir = broker.0.log_dir(0);
+        assert!(has_stored_batches(&dir));
+
+        let scratch = tempfile::tempdir().expect("a directory");
+        let copy = scratch.path().join("copy");
+        run_in(&dir, &format!("backup {}", copy.display()));
+        let (source_bytes, _) = sizes_in(&dir);
+        let (copy_bytes, _) = sizes_in(&copy);
+        assert!(copy_bytes * 10 <= source_bytes * 11, "{copy_bytes} for {source_bytes}");
     }
-    let dir = broker.0.log_dir(0);
-    assert!(has_stored_batches(&dir));
-    let scratch = tempfile::tempdir().expect("a directory");
-    let copy = scratch.path().join("copy");
-    run_in(&dir, &format!("backup {}", copy.display()));
-    let (source_bytes, _) = sizes_in(&dir);
-    let (copy_bytes, _) = sizes_in(&copy);
-    assert!(copy_bytes * 10 <= source_bytes * 11, "{copy_bytes} for {source_bytes}");
 }
 
 #[test]

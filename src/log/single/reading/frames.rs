@@ -139,7 +139,7 @@ impl Frames {
         let filled = frames.fill(scan, range.end.min(pinned.offsets.end), form, collector);
         scan.unpin();
         let index_bytes = frames.next.since(range.start).saturating_mul(ENTRY_BYTES);
-        let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 5 / 4;
+        let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 11 / 10;
         frames.needs_compression =
             !pinned.is_pack && (frames.has_batches || frames.count.is_some_and(has_grown));
         if frames.compacted_to > Offset(0) {
