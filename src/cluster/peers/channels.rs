@@ -29,6 +29,10 @@ pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The flow control window, for a connection and for each stream.
 pub(crate) const WINDOW_BYTES: u32 = 8 << 20;
 
+/// The longest HTTP/2 frame of a response. Each frame costs both sides a system call, so the protocol's default of
+/// 16 KiB would slow the copy of a snapshot down.
+const MAX_FRAME_BYTES: u32 = 128 << 10;
+
 /// The longest message. The longest batch takes about half of it.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 72 << 20;
 
@@ -82,6 +86,7 @@ impl Channels {
             .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
             .keep_alive_while_idle(true)
+            .max_frame_size(MAX_FRAME_BYTES)
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES);
         let tls = self.tls.as_ref().map(|tls| tls.connector(CONNECT_TIMEOUT));
