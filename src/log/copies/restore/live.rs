@@ -82,6 +82,8 @@ pub(crate) struct Merged {
     pub(crate) frames: Vec<u8>,
     /// The number of records that only the backup has.
     pub(crate) n_filled: u64,
+    /// The number of records that only the live log has.
+    pub(crate) n_own: u64,
     /// The number of records that both have.
     pub(crate) n_shared: u64,
     /// An offset at which the two have different records. The merge has stopped there, so the chunk is of no use.
@@ -121,7 +123,7 @@ pub(crate) fn merge(
                 break;
             }
             (Some(_), Some(_)) => merged.n_shared += 1,
-            (Some(_), None) => {}
+            (Some(_), None) => merged.n_own += 1,
             (None, _) => {
                 merged.n_filled += 1;
                 filled_bytes += frame.len();

@@ -12,9 +12,12 @@
 //!
 //! `step` and `swap` have these requests, `chunk` verifies and writes records, and `source` reads the directory.
 //! `retained` finds the records that a server would keep. `newer` adds other records behind the backup's, and `live`
-//! merges those of a live log with them. The catalog's rules are in `catalog/state/staging.rs` and `replacement.rs`.
+//! merges those of a live log with them. `cover` says where the backup can stand in for a damaged live log. The
+//! catalog's rules are in `catalog/state/staging.rs` and `replacement.rs`.
 
 mod chunk;
+#[cfg(feature = "program")]
+pub(crate) mod cover;
 #[cfg(feature = "program")]
 pub(crate) mod live;
 #[cfg(feature = "program")]

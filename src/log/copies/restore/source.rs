@@ -50,8 +50,8 @@ pub(crate) struct SourceLog {
 /// The open files of a [`SourceLog`].
 pub(crate) struct ChunkReader<'a> {
     pub(super) log: &'a SourceLog,
-    reader: LogReader,
-    outcomes: SourceOutcomes,
+    pub(super) reader: LogReader,
+    pub(super) outcomes: SourceOutcomes,
     /// Whether all chunks get a count, even those of plain frames.
     counts_all: bool,
     pub(crate) tally: Tally,

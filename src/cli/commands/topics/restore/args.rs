@@ -26,7 +26,8 @@ With --output json, each entry of `topics` has `name`, `partitions`, `records`, 
 backup hides, `revived_records` those that come back although its source had removed them, and
 `left_out` those that retention would remove at once. A dry run lists the `existing_topics`.
 With --replace, `newer_records` are those of the live topic, each topic has `keeps_offsets` and
-`cursors`, too, and `unchanged_topics` names those that lack none of the backup's records.
+`cursors`, too. `unchanged_topics` names those that stay as they are, and `compacted_records` counts
+the backup's records that compaction has removed from each topic, and would remove again.
 
 Examples:
   proglog topics restore orders --from /backup/proglog --replace --dry-run --server log-a:8400

@@ -9,6 +9,7 @@
 
 mod limits;
 mod live;
+mod merging;
 mod report;
 mod topic;
 
@@ -65,7 +66,7 @@ pub(super) fn run(
     for logs in sources.chunk_by(|one, next| one.entry.name.topic() == next.entry.name.topic()) {
         topics.push(Topic::compare(server, backup, logs.to_vec(), &groups, args)?);
     }
-    let mut run = Run { server, backup, topics };
+    let mut run = Run { server, backup, topics, unchanged: Vec::new() };
     run.drop_complete_topics()?;
 
     let mut left_out = Vec::new();
@@ -91,7 +92,7 @@ pub(super) fn run(
         existing_topics: &[],
     };
     let place = Place::Server(server.client.address().to_owned());
-    Ok(report::print(&report, &run.topics, &args.topics, &place, context, out)?)
+    Ok(report::print(&report, &run.topics, &run.unchanged, &place, context, out)?)
 }
 
 /// The topics that are replaced together.
@@ -99,6 +100,8 @@ struct Run<'a> {
     server: &'a BlockingClient,
     backup: &'a SourceDir,
     topics: Vec<Topic<'a>>,
+    /// The requested topics that stay as they are.
+    unchanged: Vec<Topic<'a>>,
 }
 
 impl<'a> Run<'a> {
@@ -107,6 +110,8 @@ impl<'a> Run<'a> {
         for mut topic in std::mem::take(&mut self.topics) {
             if topic.lacks_records()? {
                 self.topics.push(topic);
+            } else {
+                self.unchanged.push(topic);
             }
         }
         Ok(())

@@ -31,8 +31,8 @@ pub(super) struct LiveLog<'a> {
     pub(super) conversion: Conversion,
     /// Whether some records may count nothing towards a size limit, because they wait for compaction or compression.
     pub(super) has_waiting_records: bool,
-    /// The end of the last offsets that have turned out to be damaged or lost.
-    pub(super) lost_to: Offset,
+    /// Whether a merge has met a record that the backup lacks.
+    pub(super) has_own_records: bool,
 }
 
 impl<'a> LiveLog<'a> {
@@ -79,7 +79,7 @@ impl<'a> LiveLog<'a> {
             last_tag: None,
             conversion: Conversion { outcomes, baseline: None, counts_all: false },
             has_waiting_records: false,
-            lost_to: Offset(0),
+            has_own_records: false,
             found,
         })
     }

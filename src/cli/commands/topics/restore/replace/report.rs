@@ -10,28 +10,47 @@ use super::super::report::{Report, describe_topic, print_settings};
 use super::topic::Topic;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::place::Place;
-use crate::log::{LogEntry, LogName, Successor};
+use crate::log::{Cursor, GroupSummary, LogEntry, Successor};
 use crate::text::printable::printable;
 use crate::text::words::{counted, named, offset_range};
 
-/// Prints what became of the `requested` topics, or what would. Those that aren't `replaced` lack no record.
+/// Prints what became of the topics, or what would.
 pub(super) fn print(
     report: &Report<'_>,
     replaced: &[Topic<'_>],
-    requested: &[LogName],
+    unchanged: &[Topic<'_>],
     place: &Place,
     context: &Context,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let is_unchanged = |name: &&LogName| replaced.iter().all(|topic| topic.name != **name);
-    let unchanged = Vec::from_iter(requested.iter().filter(is_unchanged).map(LogName::as_str));
     let mut document = report.document(&Vec::from_iter(replaced.iter().map(to_json)));
-    document["unchanged_topics"] = json!(unchanged);
+    document["unchanged_topics"] = unchanged.iter().map(|it| it.name.as_str()).collect();
+    document["compacted_records"] = json!({});
+    for topic in replaced.iter().chain(unchanged).filter(|it| it.n_superseded > 0) {
+        document["compacted_records"][topic.name.as_str()] = topic.n_superseded.into();
+        tracing::warn!(
+            "topic {}: the backup has {} that compaction has removed, and would remove again; if --compact was a \
+             mistake, run this command with --no-compact",
+            topic.name,
+            counted(topic.n_superseded, "record")
+        );
+    }
 
     let verb = if report.is_dry_run { "would replace" } else { "replaced" };
     let mut sentences =
         Vec::from_iter(replaced.iter().map(|it| format!("{verb} {}", describe(it))));
-    if let Some(topics) = named("topic", &unchanged) {
+    let mut complete = Vec::new();
+    for Topic { name, n_superseded, .. } in unchanged {
+        if *n_superseded == 0 {
+            complete.push(name.as_str());
+        } else {
+            let records = counted(*n_superseded, "record");
+            sentences.push(format!(
+                "topic {name} stays as it is: it lacks only {records} that compaction has removed"
+            ));
+        }
+    }
+    if let Some(topics) = named("topic", &complete) {
         sentences
             .push(format!("nothing to restore: no record of the backup is missing in {topics}"));
     }
@@ -48,13 +67,15 @@ pub(super) fn print(
     Ok(())
 }
 
-/// Warns of the records that are in neither place, and names the groups that may skip restored ones.
+/// Warns of the records that are in neither place, and names the clients that need attention.
 pub(super) fn warn(topics: &[Topic<'_>], loses_records: bool) {
     for topic in topics {
         warn_of_missing(topic);
-        let successors = topic.successors();
+        warn_of_partitions(topic);
+        let successors = as_permitted(topic);
         let entries = merged(topic);
         let backed_up = successors.iter().flat_map(|log| log.entry.cursors());
+        let backed_up = backed_up.filter(|cursor| !cursor.is_foreign);
         let backed_up = BTreeSet::from_iter(backed_up.map(|cursor| cursor.name.as_str()));
         let restored =
             entries.iter().zip(&successors).filter(|(_, it)| it.offsets.start < it.first_live);
@@ -74,7 +95,28 @@ pub(super) fn warn(topics: &[Topic<'_>], loses_records: bool) {
     }
 }
 
+fn warn_of_partitions(topic: &Topic<'_>) {
+    let n_before = topic.live.len();
+    if n_before > 0 && n_before != topic.logs.len() {
+        tracing::warn!(
+            "topic {} goes from {} to {}. Running producers use the old number until they renew their metadata, so \
+             restart them after the swap if the order of a key matters",
+            topic.name,
+            counted(n_before as u64, "partition"),
+            topic.logs.len()
+        );
+    }
+}
+
 fn warn_of_missing(topic: &Topic<'_>) {
+    if topic.n_emptied > 0 {
+        tracing::warn!(
+            "{}: no record is restored at {} that no node can read, because the backup knows them as compacted or \
+             aborted",
+            topic.name,
+            counted(topic.n_emptied, "offset")
+        );
+    }
     if topic.n_dropped_lost > 0 {
         let lost = counted(topic.n_dropped_lost, "offset");
         tracing::warn!("{}: the live topic marks {lost} as lost", topic.name);
@@ -97,8 +139,26 @@ fn warn_of_missing(topic: &Topic<'_>) {
 /// The new logs with the cursors that the swap gives them, unless a consumer commits just before it.
 fn merged(topic: &Topic<'_>) -> Vec<LogEntry> {
     let live = Vec::from_iter(topic.live.iter().map(|log| &log.listed));
-    let consumers = Vec::from_iter(topic.consumers.iter().map(String::as_str));
-    Successor::merge_cursors(&topic.successors(), &live, &consumers)
+    let consumes = |group: &&GroupSummary| {
+        group.n_members > 0 && group.topics.iter().any(|it| it.topic == topic.name.as_str())
+    };
+    let consumers = Vec::from_iter(topic.groups.iter().filter(consumes).map(|it| it.name.as_str()));
+    Successor::merge_cursors(&as_permitted(topic), &live, &consumers)
+}
+
+/// The new logs as the server takes them. A plain cursor of the backup doesn't move a live group of the same name that
+/// the caller may not use, and such a group is missing from the caller's list.
+fn as_permitted(topic: &Topic<'_>) -> Vec<Successor> {
+    let usable = BTreeSet::from_iter(topic.groups.iter().map(|group| &group.name));
+    let marked = |cursor: &Cursor| Cursor {
+        is_foreign: cursor.is_foreign || !(cursor.is_group || usable.contains(&cursor.name)),
+        ..cursor.clone()
+    };
+    let mut successors = topic.successors();
+    for log in &mut successors {
+        log.entry = log.entry.with_cursors(log.entry.cursors().map(marked));
+    }
+    successors
 }
 
 fn describe(topic: &Topic<'_>) -> String {

@@ -15,13 +15,15 @@ use super::super::plan::Plan;
 use super::super::transfer::{Destination, Sent};
 use super::limits::NewLimits;
 use super::live::{self, LiveLog};
+use super::merging::{Step, merge_next};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::BlockingClient;
-use crate::log::copies::restore::live::{Merged, merge, records};
-use crate::log::copies::restore::source::{ChunkReader, SourceLog};
+use crate::log::copies::restore::live::{Merged, records};
+use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{ChunkHead, CopiedLog, RestoredLog};
 use crate::log::{Cursor, GroupSummary, LogEntry, LogError, LogName, Offset, Successor};
+use crate::text::words::counted;
 
 pub(super) struct Topic<'a> {
     pub(super) name: LogName,
@@ -30,8 +32,8 @@ pub(super) struct Topic<'a> {
     pub(super) sources: Vec<SourceLog>,
     pub(super) live: Vec<LiveLog<'a>>,
     relation: Relation,
-    /// The groups whose members consumed the topic when the command began.
-    pub(super) consumers: Vec<String>,
+    /// All groups that the caller may use, as they were when the command began.
+    pub(super) groups: &'a [GroupSummary],
     /// The new logs, once they are staged. Each has an item in the next two lists.
     pub(super) logs: Vec<Sent>,
     first_live: Vec<Offset>,
@@ -39,6 +41,10 @@ pub(super) struct Topic<'a> {
     server_limit: Option<u64>,
     /// The number of live offsets that are marked as lost, and that the new logs leave out.
     pub(super) n_dropped_lost: u64,
+    /// The number of damaged offsets that stay empty, because they are compacted or aborted in the backup.
+    pub(super) n_emptied: u64,
+    /// The number of the backup's records that compaction has removed from the live topic, and would remove again.
+    pub(super) n_superseded: u64,
 }
 
 enum Relation {
@@ -54,7 +60,7 @@ impl<'a> Topic<'a> {
         server: &'a BlockingClient,
         backup: &'a SourceDir,
         mut sources: Vec<SourceLog>,
-        groups: &[GroupSummary],
+        groups: &'a [GroupSummary],
         args: &RestoreArgs,
     ) -> Result<Topic<'a>, Failure> {
         let name = sources[0].entry.name.topic_name();
@@ -75,21 +81,20 @@ impl<'a> Topic<'a> {
                 .add_counts(&Vec::from_iter(live.iter().map(LiveLog::stored_bytes)), &mut sources);
             Relation::CreatedAgain(placement)
         };
-        let consumes = |group: &&GroupSummary| {
-            group.n_members > 0 && group.topics.iter().any(|it| it.topic == name.as_str())
-        };
         Ok(Topic {
-            consumers: groups.iter().filter(consumes).map(|group| group.name.clone()).collect(),
             name,
             backup,
             sources,
             live,
             relation,
+            groups,
             logs: Vec::new(),
             first_live: Vec::new(),
             limits: Vec::new(),
             server_limit: None,
             n_dropped_lost: 0,
+            n_emptied: 0,
+            n_superseded: 0,
         })
     }
 
@@ -97,34 +102,36 @@ impl<'a> Topic<'a> {
         matches!(self.relation, Relation::Continues(_))
     }
 
-    /// Whether the backup has a record that the live topic lacks. This reads both up to the first such record.
+    /// Whether the backup has a record that the live topic lacks, or can mend its damage. This reads both up to the
+    /// first such offset.
     pub(super) fn lacks_records(&mut self) -> Result<bool, Failure> {
         if !self.keeps_offsets() {
             return Ok(true);
         }
 
-        let mut is_compacted_since = false;
+        let mut n_superseded = 0;
         for (source, live) in self.sources.iter().zip(&mut self.live) {
             let mut reader = self.backup.read(|dir| source.open(dir, None))?;
             let mut rest = source.offsets().start..source.end.min(live.readable.end);
             while !rest.is_empty() {
-                let (merged, _) = merge_next(self.backup, Some(&mut reader), live, rest.clone())?;
-                check_same(&merged, live)?;
-                // Compaction would remove again what it has removed before.
-                let is_superseded = source.restored.entry.settings.compact
-                    && rest.start >= live.found.lowest.max(live.lost_to);
-                if merged.n_filled > 0 && !is_superseded {
+                let step = merge_next(self.backup, Some(&mut reader), live, rest.clone())?;
+                check_same(&step.merged, live)?;
+                let n_futile = step.n_superseded(source.restored.entry.settings.compact);
+                if step.is_damaged || step.merged.n_filled > n_futile {
                     return Ok(true);
                 }
-                is_compacted_since |= merged.n_filled > 0 && !source.entry.settings.compact;
-                rest.start = merged.head.end;
+                n_superseded += n_futile;
+                rest.start = step.merged.head.end;
             }
         }
 
-        if is_compacted_since {
+        // Each run of a backup copies the settings, so a compacted backup doesn't show that compaction is intended.
+        self.n_superseded = n_superseded;
+        if n_superseded > 0 && !self.sources[0].entry.settings.compact {
             let message = format!(
-                "topic {} lacks only records that compaction has removed since the backup, and would remove again",
-                self.name
+                "topic {} lacks only {} that compaction has removed since the backup, and would remove again",
+                self.name,
+                counted(n_superseded, "record")
             );
             let hint = "add --no-compact to restore them, and to turn compaction off";
             return Err(Failure::new(Exit::Precondition, "backup_mismatch", message).hint(hint));
@@ -283,9 +290,14 @@ impl<'a> Topic<'a> {
         let mut reader = reader.transpose()?;
         while sent.log.offsets.end < live.readable.end {
             let rest = sent.log.offsets.end..live.readable.end;
-            let (merged, live_frames) = merge_next(self.backup, reader.as_mut(), live, rest)?;
-            check_same(&merged, live)?;
+            let step = merge_next(self.backup, reader.as_mut(), live, rest)?;
+            check_same(&step.merged, live)?;
+            self.n_superseded += step.n_superseded(sent.log.entry.settings.compact);
+            let Step { merged, live_frames, is_damaged, .. } = step;
             let Merged { head, frames, n_filled, .. } = merged;
+            if is_damaged {
+                self.n_emptied += head.end.since(head.start) - n_filled;
+            }
             for (record, _) in records(&live_frames).take_while(|(it, _)| it.offset < head.end) {
                 self.limits[number].admit(&record)?;
                 sent.n_newer += 1;
@@ -347,7 +359,7 @@ fn continues(
         let mut rest = first..source.end.min(live.readable.end);
         while !rest.is_empty() {
             let window = rest.start..rest.start.plus(rest.start.since(first) + 1).min(rest.end);
-            let (merged, _) = merge_next(backup, Some(&mut reader), live, window)?;
+            let merged = merge_next(backup, Some(&mut reader), live, window)?.merged;
             if merged.n_shared > 0 {
                 return Ok(true);
             }
@@ -383,38 +395,6 @@ fn bytes_added_to_live(n_bytes: u64, source: &SourceLog, live: &LiveLog<'_>) -> 
     let share = live.found.lowest.min(end).since(start) as f64 / end.since(start).max(1) as f64;
     // The live log may be much smaller than the backup's part of the same offsets, if it is compacted.
     ((n_bytes as f64 * share) as u64).max(n_bytes.saturating_sub(live.stored_bytes()))
-}
-
-/// Reads the first chunk of a range from both sides, and merges them. Also returns the live frames that it has read.
-fn merge_next(
-    backup: &SourceDir,
-    reader: Option<&mut ChunkReader<'_>>,
-    live: &mut LiveLog<'_>,
-    mut range: Range<Offset>,
-) -> Result<(Merged, Vec<u8>), Failure> {
-    let start = range.start;
-    if start < live.found.lowest {
-        range.end = range.end.min(live.found.lowest);
-    } else if start > Offset(0) && start == live.lost_to {
-        // Damage is passed one offset at a time, which must not cost a whole chunk each.
-        range.end = start.next();
-    }
-    let of_backup = match reader {
-        Some(reader) => reader.chunk_in(range).map_err(|error| backup.explain(error.into()))?,
-        None => (ChunkHead::gap(range), Vec::new()),
-    };
-    let is_in_backup = || records(&of_backup.1).next().is_some_and(|(it, _)| it.offset == start);
-    let of_live = match live.read(start..of_backup.0.end) {
-        Err(failure) if failure.exit == Exit::Damaged && is_in_backup() => {
-            live.lost_to = start.next();
-            (ChunkHead::gap(start..start.next()), Vec::new())
-        }
-        read => read?,
-    };
-    if of_live.0.n_lost > 0 {
-        live.lost_to = of_live.0.end;
-    }
-    Ok((merge(&of_live, &of_backup), of_live.1))
 }
 
 fn check_same(merged: &Merged, live: &LiveLog<'_>) -> Result<(), Failure> {

@@ -1,0 +1,100 @@
+//! Merges the next records of a live log with its backup's, and lets the backup stand in for damaged ones.
+
+use std::ops::Range;
+
+use super::super::directory::SourceDir;
+use super::live::LiveLog;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::log::Offset;
+use crate::log::copies::restore::ChunkHead;
+use crate::log::copies::restore::cover::{Cover, DamagedLog};
+use crate::log::copies::restore::live::{Merged, merge};
+use crate::log::copies::restore::source::ChunkReader;
+
+/// A merged chunk, and what the live log has at its offsets.
+pub(super) struct Step {
+    pub(super) merged: Merged,
+    /// The live frames that were read. They may reach beyond the chunk.
+    pub(super) live_frames: Vec<u8>,
+    /// Whether no node can read these offsets.
+    pub(super) is_damaged: bool,
+    /// Whether the live log neither has removed these offsets from its start, nor has lost them.
+    is_intact: bool,
+}
+
+impl Step {
+    /// The number of filled records that compaction has removed, and would remove again from a log that `compacts`.
+    pub(super) const fn n_superseded(&self, compacts: bool) -> u64 {
+        if compacts && self.is_intact { self.merged.n_filled } else { 0 }
+    }
+}
+
+/// Reads the first chunk of a range from both sides, and merges them.
+pub(super) fn merge_next(
+    backup: &SourceDir,
+    mut reader: Option<&mut ChunkReader<'_>>,
+    live: &mut LiveLog<'_>,
+    mut range: Range<Offset>,
+) -> Result<Step, Failure> {
+    let start = range.start;
+    let is_removed = start < live.found.lowest;
+    if is_removed {
+        range.end = range.end.min(live.found.lowest);
+    }
+    let of_backup = match &mut reader {
+        Some(reader) => reader.chunk_in(range).map_err(|error| backup.explain(error.into()))?,
+        None => (ChunkHead::gap(range), Vec::new()),
+    };
+
+    let range = start..of_backup.0.end;
+    let mut is_damaged = false;
+    let of_live = match (live.read(range.clone()), reader) {
+        (Err(failure), Some(reader)) if failure.exit == Exit::Damaged => {
+            let damaged = DamagedLog {
+                id: live.entry.id,
+                outcomes: &live.conversion.outcomes,
+                has_own_records: live.has_own_records,
+            };
+            let cover = backup.read(|_| reader.cover(range, &damaged))?;
+            if cover.end == start {
+                return Err(failure);
+            }
+            is_damaged = true;
+            let end = end_of_damage(live, start, &cover)?;
+            (ChunkHead::gap(start..end), Vec::new())
+        }
+        (read, _) => read?,
+    };
+
+    let merged = merge(&of_live, &of_backup);
+    live.has_own_records |= merged.n_own > 0;
+    let is_lost = of_live.0.n_lost == of_live.0.end.since(start);
+    let is_intact = !is_removed && !is_damaged && !is_lost;
+    Ok(Step { merged, live_frames: of_live.1, is_damaged, is_intact })
+}
+
+/// The end of the covered offsets that are damaged like `start`.
+///
+/// Each try asks every node, and a lost segment may span billions of offsets. So the stride doubles, and falls back to
+/// 1 after it has met a readable offset.
+fn end_of_damage(live: &mut LiveLog<'_>, start: Offset, cover: &Cover) -> Result<Offset, Failure> {
+    // A stride may pass over readable records between two damaged ones. The backup has those, unless its compaction has
+    // removed them, and only a compacted log can do without them then.
+    let may_stride = live.entry.settings.compact || !cover.is_compacted;
+    let mut end = start.next();
+    let mut stride = 1;
+    while end < cover.end {
+        let tried = end.plus(stride.min(cover.end.since(end)) - 1);
+        match live.read(tried..tried.next()) {
+            Err(failure) if failure.exit == Exit::Damaged => {
+                stride = if may_stride { stride.saturating_mul(2) } else { 1 };
+                end = tried.next();
+            }
+            Err(failure) => return Err(failure),
+            Ok(_) if tried == end => break,
+            Ok(_) => stride = 1,
+        }
+    }
+    Ok(end)
+}
