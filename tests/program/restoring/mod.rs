@@ -6,7 +6,7 @@
 //! - `rejections`: bad sources, retention, permissions and older versions
 //! - `dry_runs`, `space`: what a restore checks first, and what it does to spare the disk
 //! - `newer`: `--append-from`
-//! - `replacing`: `--replace` and `--cancel`
+//! - `replacing`: `--replace` and `--cancel`; `mending`: `--replace` on a damaged topic
 //! - `backups`: backups that are unfinished, or have more than their source
 //! - `rescue`: reading a directory that has lost records or its catalog
 //!
@@ -14,6 +14,7 @@
 
 mod backups;
 mod dry_runs;
+mod mending;
 mod newer;
 mod records;
 mod rejections;

@@ -13,7 +13,7 @@ use crate::cli::support::Place;
 use crate::kafka::{Commit, Transactional};
 
 /// Appends records to the topic `t`, whose keys and values are a word and a number.
-fn append(scene: &Scene, word: &str, numbers: Range<u64>) {
+pub(super) fn append(scene: &Scene, word: &str, numbers: Range<u64>) {
     let lines = String::from_iter(numbers.map(|n| format!("{word}{n}:{word}{n}\n")));
     scene.run_at(scene.entry, "append --topic t -K :", &lines).success();
 }
@@ -32,13 +32,13 @@ fn create_again(scene: &Scene, flags: &str) {
     scene.run(&format!("topics create t {flags}")).success();
 }
 
-fn read(scene: &Scene) -> Vec<Value> {
+pub(super) fn read(scene: &Scene) -> Vec<Value> {
     let mut all = records(scene.run("read --topic t --format json"));
     all.sort_by_key(|record| (record["partition"].as_u64(), record["offset"].as_u64()));
     all
 }
 
-fn values(scene: &Scene, flags: &str) -> Vec<String> {
+pub(super) fn values(scene: &Scene, flags: &str) -> Vec<String> {
     scene.run(&format!("read --topic t {flags}")).success().lines().map(str::to_owned).collect()
 }
 
@@ -100,8 +100,12 @@ fn a_topic_that_was_created_again_follows_the_backup_and_its_groups_skip_nothing
     let mut kafka = scene.kafka();
     let member = kafka.join_alone("running", "t", &[0]);
 
-    for _ in 0..2 {
-        scene.restore("t --replace").success();
+    let warning = "goes from 1 partition to 2";
+    assert!(scene.restore("t --replace --dry-run").stderr.contains(warning));
+    for is_first in [true, false] {
+        let run = scene.restore("t --replace");
+        assert_eq!(run.stderr.contains(warning), is_first, "{}", run.stderr);
+        run.success();
         let all = read(&scene);
         assert!(all.len() == 30 && old.iter().all(|record| all.contains(record)), "{all:?}");
     }
@@ -141,6 +145,13 @@ fn a_mistaken_compaction_is_undone() {
     let in_vain = scene.restore("t --replace");
     assert!(in_vain.stderr.contains("--no-compact"), "{}", in_vain.stderr);
     assert_rejected(&in_vain, "backup_mismatch");
+
+    // The next backup copies the mistaken setting, but keeps the records.
+    scene.run("backup log --log t").success();
+    let said = scene.run("topics restore t --from log --replace");
+    assert!(said.stderr.contains("--no-compact"), "{}", said.stderr);
+    assert!(said.success().contains("lacks only 20 records that compaction has removed"));
+    assert_eq!(document(scene.restore("t --replace"))["compacted_records"], json!({"t": 20}));
     scene.restore("t --replace --no-compact").success();
     assert_eq!(read(&scene), all);
 }
@@ -151,6 +162,8 @@ fn records_that_have_waited_for_compaction_are_not_given_to_the_same_size_limit(
     back_up(&scene, "--retain-bytes 1MiB");
     scene.run("truncate --topic t --before end").success();
     scene.run("topics set t --compact").success();
+    // Without a hold, the server would soon compact the records, and then give them to the limit itself.
+    scene.run("cursors set waiting start --hold --log t").success();
     let large = String::from_iter((0..12).map(|key| format!("{key}:{}\n", "x".repeat(100_000))));
     scene.run_at(0, "append --topic t -K :", &large).success();
     assert_refused(&scene, "--no-compact --accept-loss", "beyond_retention");
@@ -218,25 +231,58 @@ fn a_replacement_needs_the_permission_to_read_the_live_topic() {
     assert_eq!(run("read --topic t", "all").success().lines().count(), 4);
 }
 
+#[test]
+fn the_printed_offsets_are_true_for_a_group_that_the_caller_may_not_use() {
+    let own = ["admin", "produce", "consume"].map(|action| format!("p, ops, t, {action}\n"));
+    let server = Guarded::start(&format!(
+        "{}p, ops, group:open, consume\np, app, t, consume\np, app, group:open, consume\n\
+         p, app, group:closed, consume\n",
+        own.concat()
+    ));
+    let source = Place::new();
+    source.run("topics create t").success();
+    fill(&source, "t", 0..3);
+    let run =
+        |words: &str, user| source.run_with(&format!("{words} {}", server.flags(user)), b"live");
+    run("topics create t", "ops").success();
+    run("append --topic t", "ops").success();
+    for name in ["closed", "open"] {
+        source.run(&format!("cursors set {name} 1 --log t")).success();
+        run(&format!("groups reset {name} --topic t --to end --yes"), "app").success();
+    }
+
+    for flags in [" --dry-run", ""] {
+        let said = run(&format!("topics restore t --from log --replace{flags}"), "ops").success();
+        assert!(said.contains("group closed in t: partition 0 from 1 to 3"), "{said}");
+        assert!(said.contains("group open in t: partition 0 from 1 to 1"), "{said}");
+    }
+    let unread = |group| run(&format!("read --topic t --group {group}"), "app").success();
+    assert_eq!([unread("closed").lines().count(), unread("open").lines().count()], [1, 3]);
+}
+
 fn assert_a_steady_producer_loses_nothing(scene: &Scene) {
     let old = back_up(scene, "--partitions 2");
     create_again(scene, "");
     let is_over = AtomicBool::new(false);
     let n_acknowledged = AtomicU64::new(0);
+    // An append that isn't acknowledged may be stored all the same, so each attempt has a value of its own.
     let produce = || {
-        while !is_over.load(SeqCst) {
-            let value = n_acknowledged.load(SeqCst).to_string();
+        let mut acknowledged = Vec::new();
+        for value in (0_u64..).map(|n| n.to_string()).take_while(|_| !is_over.load(SeqCst)) {
             let call = scene.servers.call(scene.entry, "POST /v1/logs/t/records", "", &value);
-            let is_acknowledged = block_on(call).is_some_and(|(status, _)| status == 201);
-            n_acknowledged.fetch_add(is_acknowledged.into(), SeqCst);
+            if block_on(call).is_some_and(|(status, _)| status == 201) {
+                acknowledged.push(value);
+                n_acknowledged.fetch_add(1, SeqCst);
+            }
         }
+        acknowledged
     };
     let wait_for_appends = || {
         let before = n_acknowledged.load(SeqCst);
         until("appends go on", || (n_acknowledged.load(SeqCst) > before + 1).then_some(()));
     };
-    thread::scope(|scope| {
-        scope.spawn(produce);
+    let acknowledged = thread::scope(|scope| {
+        let producer = scope.spawn(produce);
         let replaced = scope.spawn(|| {
             wait_for_appends();
             let run = scene.restore("t --replace");
@@ -251,12 +297,15 @@ fn assert_a_steady_producer_loses_nothing(scene: &Scene) {
         let replaced = replaced.join();
         is_over.store(true, SeqCst);
         replaced.expect("replaced");
+        producer.join().expect("produced")
     });
 
     let all = read(scene);
     assert!(old.iter().all(|record| all.contains(record)));
-    let new = all.iter().filter_map(|record| record["text"].as_str()?.parse::<u64>().ok());
-    assert_eq!(Vec::from_iter(new), Vec::from_iter(0..n_acknowledged.into_inner()), "LOST");
+    let expected = BTreeSet::from_iter(acknowledged.iter().map(String::as_str));
+    let stored = all.iter().filter_map(|record| record["text"].as_str());
+    let stored = Vec::from_iter(stored.filter(|value| expected.contains(value)));
+    assert_eq!(stored, acknowledged, "LOST");
 }
 
 #[test]
