@@ -87,13 +87,13 @@ fn readable_records_stay_although_the_backup_has_compacted_them() {
     append(&scene, "old", 0..20);
     scene.run("backup log --log t --prune").success();
     let mut all = read(&scene);
-    for number in [3, 4, 5, 6, 19] {
+    for number in [3, 4, 6, 19] {
         damage(&scene.servers.log_dir(0), &format!("old{number}"));
         all.retain(|record| record["offset"] != number);
     }
 
-    let run = scene.restore("t --replace");
-    assert!(run.stderr.contains("no record is restored at 5 offsets"), "{}", run.stderr);
+    let run = scene.restore("t --replace --no-compact");
+    assert!(run.stderr.contains("no record is restored at 4 offsets"), "{}", run.stderr);
     assert_eq!(read(&scene), all);
 }
 

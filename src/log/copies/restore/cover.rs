@@ -42,7 +42,10 @@ impl ChunkReader<'_> {
         }
         let frames = self.reader.frames(range.clone())?;
         cover.is_compacted = frames.compacted_to > ONLY_GAPS;
-        let covers_gaps = if cover.is_compacted {
+        let covers_gaps = if live.id != self.log.entry.id {
+            // Another log may stem from a restore, which leaves gaps for the records of open transactions.
+            false
+        } else if cover.is_compacted {
             // A gap may have had a delete marker that the live log's own records still need.
             frames.purged_to <= range.start || !live.has_own_records
         } else {
@@ -73,10 +76,10 @@ impl ChunkReader<'_> {
         match self.outcomes.fate_in_cut(number) {
             Fate::Committed => true,
             Fate::Undecided => false,
-            // A restored copy has aborted its open transactions, which the original may have committed. Any other log
-            // has numbers of its own.
+            // A restored copy has aborted its open transactions, which the original may have committed. So the live
+            // log has to confirm the abort, and only the same log has the same numbers.
             Fate::Aborted => {
-                live.id != self.log.entry.id || live.outcomes.fate_in_cut(number) == Fate::Aborted
+                live.id == self.log.entry.id && live.outcomes.fate_in_cut(number) == Fate::Aborted
             }
         }
     }

@@ -8,9 +8,12 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::log::Offset;
 use crate::log::copies::restore::ChunkHead;
-use crate::log::copies::restore::cover::{Cover, DamagedLog};
+use crate::log::copies::restore::cover::DamagedLog;
 use crate::log::copies::restore::live::{Merged, merge};
 use crate::log::copies::restore::source::ChunkReader;
+
+/// The most damaged offsets in a row that are tried one by one.
+const MAX_SINGLE_TRIES: u64 = 100_000;
 
 /// A merged chunk, and what the live log has at its offsets.
 pub(super) struct Step {
@@ -30,12 +33,13 @@ impl Step {
     }
 }
 
-/// Reads the first chunk of a range from both sides, and merges them.
+/// Reads the first chunk of a range from both sides, and merges them for a log that `compacts` or not.
 pub(super) fn merge_next(
     backup: &SourceDir,
     mut reader: Option<&mut ChunkReader<'_>>,
     live: &mut LiveLog<'_>,
     mut range: Range<Offset>,
+    compacts: bool,
 ) -> Result<Step, Failure> {
     let start = range.start;
     let is_removed = start < live.found.lowest;
@@ -61,7 +65,10 @@ pub(super) fn merge_next(
                 return Err(failure);
             }
             is_damaged = true;
-            let end = end_of_damage(live, start, &cover)?;
+            // A stride may pass over readable records between two damaged ones. The backup has those, unless its
+            // compaction has removed them, and only a compacted log can do without them then.
+            let may_stride = compacts || !cover.is_compacted;
+            let end = end_of_damage(live, start..cover.end, may_stride)?;
             (ChunkHead::gap(start..end), Vec::new())
         }
         (read, _) => read?,
@@ -74,21 +81,29 @@ pub(super) fn merge_next(
     Ok(Step { merged, live_frames: of_live.1, is_damaged, is_intact })
 }
 
-/// The end of the covered offsets that are damaged like `start`.
+/// The end of the covered offsets that are damaged like the first one.
 ///
-/// Each try asks every node, and a lost segment may span billions of offsets. So the stride doubles, and falls back to
-/// 1 after it has met a readable offset.
-fn end_of_damage(live: &mut LiveLog<'_>, start: Offset, cover: &Cover) -> Result<Offset, Failure> {
-    // A stride may pass over readable records between two damaged ones. The backup has those, unless its compaction has
-    // removed them, and only a compacted log can do without them then.
-    let may_stride = live.entry.settings.compact || !cover.is_compacted;
-    let mut end = start.next();
+/// Each try asks every node, and a lost segment may span billions of offsets. So the stride doubles if it may, and falls
+/// back to 1 after it has met a readable offset.
+fn end_of_damage(
+    live: &mut LiveLog<'_>,
+    covered: Range<Offset>,
+    may_stride: bool,
+) -> Result<Offset, Failure> {
+    let mut end = covered.start.next();
     let mut stride = 1;
-    while end < cover.end {
-        let tried = end.plus(stride.min(cover.end.since(end)) - 1);
+    while end < covered.end {
+        let tried = end.plus(stride.min(covered.end.since(end)) - 1);
         match live.read(tried..tried.next()) {
             Err(failure) if failure.exit == Exit::Damaged => {
-                stride = if may_stride { stride.saturating_mul(2) } else { 1 };
+                if may_stride {
+                    stride = stride.saturating_mul(2);
+                } else if end.since(covered.start) >= MAX_SINGLE_TRIES {
+                    return Err(failure.hint(
+                        "the backup has compacted these offsets, so turn the topic's compaction on and leave out \
+                         --no-compact, or restore beside the topic with --as",
+                    ));
+                }
                 end = tried.next();
             }
             Err(failure) => return Err(failure),

@@ -111,8 +111,8 @@ fn warn_of_partitions(topic: &Topic<'_>) {
 fn warn_of_missing(topic: &Topic<'_>) {
     if topic.n_emptied > 0 {
         tracing::warn!(
-            "{}: no record is restored at {} that no node can read, because the backup knows them as compacted or \
-             aborted",
+            "{}: no record is restored at {} in damaged parts of the topic, because the backup knows them as \
+             compacted or aborted",
             topic.name,
             counted(topic.n_emptied, "offset")
         );

@@ -113,10 +113,12 @@ impl<'a> Topic<'a> {
         for (source, live) in self.sources.iter().zip(&mut self.live) {
             let mut reader = self.backup.read(|dir| source.open(dir, None))?;
             let mut rest = source.offsets().start..source.end.min(live.readable.end);
+            let compacts = source.restored.entry.settings.compact;
             while !rest.is_empty() {
-                let step = merge_next(self.backup, Some(&mut reader), live, rest.clone())?;
+                let step =
+                    merge_next(self.backup, Some(&mut reader), live, rest.clone(), compacts)?;
                 check_same(&step.merged, live)?;
-                let n_futile = step.n_superseded(source.restored.entry.settings.compact);
+                let n_futile = step.n_superseded(compacts);
                 if step.is_damaged || step.merged.n_filled > n_futile {
                     return Ok(true);
                 }
@@ -288,11 +290,12 @@ impl<'a> Topic<'a> {
         let source = self.sources.get(number).filter(|source| sent.log.offsets.end < source.end);
         let reader = source.map(|log| self.backup.read(|dir| log.open(dir, self.server_limit)));
         let mut reader = reader.transpose()?;
+        let compacts = sent.log.entry.settings.compact;
         while sent.log.offsets.end < live.readable.end {
             let rest = sent.log.offsets.end..live.readable.end;
-            let step = merge_next(self.backup, reader.as_mut(), live, rest)?;
+            let step = merge_next(self.backup, reader.as_mut(), live, rest, compacts)?;
             check_same(&step.merged, live)?;
-            self.n_superseded += step.n_superseded(sent.log.entry.settings.compact);
+            self.n_superseded += step.n_superseded(compacts);
             let Step { merged, live_frames, is_damaged, .. } = step;
             let Merged { head, frames, n_filled, .. } = merged;
             if is_damaged {
@@ -359,7 +362,8 @@ fn continues(
         let mut rest = first..source.end.min(live.readable.end);
         while !rest.is_empty() {
             let window = rest.start..rest.start.plus(rest.start.since(first) + 1).min(rest.end);
-            let merged = merge_next(backup, Some(&mut reader), live, window)?.merged;
+            let compacts = source.entry.settings.compact;
+            let merged = merge_next(backup, Some(&mut reader), live, window, compacts)?.merged;
             if merged.n_shared > 0 {
                 return Ok(true);
             }
