@@ -49,6 +49,8 @@ pub(crate) struct Contents {
     /// Whether a record was left out for lack of memory.
     pub(crate) has_overflowed: bool,
     pub(super) n_removed: u64,
+    /// The records of schemas that are unreadable, or void by their `seq`.
+    pub(crate) n_ignored: u64,
 }
 
 #[derive(Deserialize)]
@@ -94,7 +96,7 @@ impl Contents {
         };
         self.note_spelling((key.clone(), spelling.to_vec()), is_marker);
         match key {
-            _ if is_void && !is_marker => {}
+            _ if is_void && !is_marker => self.n_ignored += u64::from(keytype == "SCHEMA"),
             Key::Version(subject, version) if is_marker => self.remove(&subject, version),
             Key::Version(subject, version) => self.put_version(offset, subject, version, value),
             key => self.put_setting(key, value),
@@ -137,6 +139,7 @@ impl Contents {
     fn put_version(&mut self, offset: u64, subject: String, version: i32, value: &[u8]) {
         let Ok(TopicValue { id, deleted, definition, mut others }) = serde_json::from_slice(value)
         else {
+            self.n_ignored += 1;
             return;
         };
         others.retain(|name, _| !matches!(name.as_str(), "subject" | "version"));
@@ -165,9 +168,12 @@ impl Contents {
 
     /// Removes the soft-deleted versions of one subject or of all. Confluent's registry does so before an import.
     fn clear(&mut self, subject: Option<&str>) {
-        let is_hit =
-            |it: &&Registered| it.is_deleted && subject.is_none_or(|name| name == it.subject);
-        for old in self.clone().since(0).filter(is_hit) {
+        let before = self.clone();
+        let versions = match subject {
+            Some(subject) => Vec::from_iter(before.versions(subject)),
+            None => Vec::from_iter(before.since(0)),
+        };
+        for old in versions.into_iter().filter(|it| it.is_deleted) {
             self.remove(&old.subject, old.version());
         }
     }

@@ -2,7 +2,8 @@
 //!
 //! The subjects `TOPIC-key` and `TOPIC-value` go by the permissions on their topic, and all else by those on `_schemas`.
 
-use std::collections::HashMap;
+use std::cell::OnceCell;
+use std::collections::{HashMap, HashSet};
 
 use serde::Serialize;
 
@@ -24,6 +25,8 @@ pub(super) struct Call<'a> {
     pub(super) is_confirmed: bool,
     pub(super) schemas_topic: &'a LogName,
     pub(super) foreign_ids: ForeignIds<'a>,
+    /// For each subject and version, the versions that reference it. Only an ACL needs this.
+    pub(super) users: OnceCell<HashMap<(String, i32), Vec<&'a Registered>>>,
 }
 
 /// What a handler has decided. The response holds once the records are appended.
@@ -119,16 +122,25 @@ impl<'a> Call<'a> {
         if self.may_read(subject) {
             return Ok(());
         }
-        let mut users = HashMap::<_, Vec<_>>::new();
-        for (user, used) in self.references() {
-            users.entry((&*used.subject, used.version())).or_default().push(user);
-        }
-        let mut pending = Vec::from_iter(found);
-        while let Some(used) = pending.pop() {
-            if self.may_read(&used.subject) {
-                return Ok(());
+        let users = self.users.get_or_init(|| {
+            let mut users = HashMap::<_, Vec<_>>::new();
+            for (user, used) in self.references() {
+                users.entry((used.subject.clone(), used.version())).or_default().push(user);
             }
-            pending.extend(users.remove(&(&*used.subject, used.version())).unwrap_or_default());
+            users
+        });
+        let mut visited = HashSet::new();
+        let mut pending = Vec::from_iter(found.map(|it| (it.subject.clone(), it.version())));
+        while let Some(used) = pending.pop() {
+            for user in users.get(&used).into_iter().flatten() {
+                if self.may_read(&user.subject) {
+                    return Ok(());
+                }
+                let place = (user.subject.clone(), user.version());
+                if visited.insert(place.clone()) {
+                    pending.push(place);
+                }
+            }
         }
         self.require(subject, Action::Consume)
     }

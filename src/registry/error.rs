@@ -89,6 +89,10 @@ impl From<ServiceError> for ApiError {
                  --max-record-bytes"
             ));
         }
+        if let ServiceError::BatchTooLarge { .. } = error {
+            let message = "The versions are too large for one change: delete them one by one";
+            return ApiError::new(NOT_PERMITTED, message);
+        }
         let message = format!("Can't use the topic _schemas: {error}; {}", error.hint());
         let is_transient = TRANSIENT.contains(&error.code());
         ApiError { is_transient, ..ApiError::new(STORE_FAILED, message) }

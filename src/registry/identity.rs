@@ -80,16 +80,17 @@ impl Identity {
 
     /// Whether a stored version has this schema.
     pub(super) fn is_of(&self, contents: &Contents, stored: &Registered) -> bool {
-        stored_fingerprint(contents, stored).is_some_and(|it| it.form == self.fingerprint.form)
-            && self.has_references_of(contents, stored)
+        self.has_references_of(contents, stored)
+            && stored_fingerprint(contents, stored)
+                .is_some_and(|it| it.form == self.fingerprint.form)
     }
 
     /// Whether a stored version has the Protobuf messages of this schema. Its options may differ.
     pub(super) fn has_messages_of(&self, contents: &Contents, stored: &Registered) -> bool {
         let own = self.fingerprint.messages;
         own.is_some()
-            && stored_fingerprint(contents, stored).is_some_and(|it| it.messages == own)
             && self.has_references_of(contents, stored)
+            && stored_fingerprint(contents, stored).is_some_and(|it| it.messages == own)
     }
 
     fn has_references_of(&self, contents: &Contents, stored: &Registered) -> bool {

@@ -73,12 +73,17 @@ pub(super) fn holders(contents: &Contents, id: u32) -> impl Iterator<Item = &Reg
     contents.with_id(id).filter(|it| split_context(&it.subject).0.is_empty())
 }
 
-/// Whether an id means this schema and nothing else. Clients take its metadata and its rules for a part of it.
+/// Whether a version has metadata or rules. Clients take those for a part of what its id means.
+pub(super) fn has_rules(stored: &Registered) -> bool {
+    let fields = stored.other_fields();
+    ["metadata", "ruleSet"].into_iter().any(|name| fields.get(name).and_then(essence).is_some())
+}
+
+/// Whether an id means this schema and nothing else.
 fn may_share(contents: &Contents, id: u32, identity: &Identity) -> bool {
     let mut holders = holders(contents, id);
     let Some(first) = holders.next() else { return false };
-    let fields = first.other_fields();
-    ["metadata", "ruleSet"].into_iter().all(|name| fields.get(name).and_then(essence).is_none())
+    !has_rules(first)
         && identity.is_of(contents, first)
         && holders.all(|other| is_same(contents, first, other))
 }

@@ -172,11 +172,11 @@ fn listed_holders<'a>(call: &Call<'a>) -> Result<Vec<&'a Registered>> {
 
 /// The one schema of an id. A topic that another registry has written may have two, and then the subject has to choose.
 fn named_schema<'a>(call: &Call<'a>) -> Result<&'a Registered> {
-    let mut holders = holders(call)?;
+    // Thousands of subjects may share the id of a key's schema, so the named one is tried first.
     let subject = call.request.subject_parameter("subject");
-    if holders.iter().any(|it| it.subject == subject) && call.may_read(&subject) {
-        holders.retain(|it| it.subject == subject);
-    }
+    let id = call.request.segment("{id}").and_then(|id| id.parse::<u32>().ok());
+    let own = Vec::from_iter(call.contents.versions(&subject).filter(|it| Some(it.number()) == id));
+    let holders = if !own.is_empty() && call.may_read(&subject) { own } else { holders(call)? };
     let is_readable = |it: &Registered| call.may_read(&it.subject);
     let first = holders.iter().copied().find(|it| is_readable(it)).unwrap_or(holders[0]);
     let differs = |it: &&Registered| !is_same(call.contents, first, it) && is_readable(it);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::call::{Call, Outcome};
 use super::error::{ApiError, INCOMPATIBLE, NO_SCHEMA, NOT_PERMITTED, Result};
 use super::identity::{Identity, is_descriptor, is_spelled_alike, parse};
-use super::ids::holders;
+use super::ids::{has_rules, holders};
 use super::queries::describe;
 use super::records::{essence, record, version_fields};
 use super::schemas::{Schema, Steps};
@@ -154,8 +154,7 @@ pub(super) fn register(call: &Call<'_>) -> Result<Outcome> {
     }
 
     submission.check_new(call, &subject)?;
-    let newest = call.contents.version(&subject, -1).map_or(0, Registered::version);
-    let next = newest.checked_add(1);
+    let next = next_version(call, &subject);
     let Some(version) = version.or(next) else {
         return Err(ApiError::new(NOT_PERMITTED, "The subject has reached the highest version"));
     };
@@ -177,6 +176,13 @@ pub(super) fn register(call: &Call<'_>) -> Result<Outcome> {
         }
     };
     Ok(store(call, &subject, version, id, submission.definition))
+}
+
+/// Skips the versions whose records are unreadable, since compaction would remove those for a new one.
+fn next_version(call: &Call<'_>, subject: &str) -> Option<i32> {
+    let newest = call.contents.version(subject, -1).map_or(0, Registered::version);
+    let key = |version| Key::Version(subject.to_owned(), version);
+    (newest.checked_add(1)?..=i32::MAX).find(|it| call.contents.spellings(&key(*it)).is_empty())
 }
 
 /// An id or a version that the client has asked for. Unless `is_strict`, 0 and -1 stand for none.
@@ -204,7 +210,7 @@ fn check_import(
             .is_none()
     };
     let old = call.contents.version(&call.request.subject(), version);
-    let taken = if holders(call.contents, id).any(differs) {
+    let taken = if holders(call.contents, id).any(|it| has_rules(it) || differs(it)) {
         format!("The id {id}")
     } else if old.is_some_and(|old| old.number() != id) {
         format!("Version {version}")

@@ -2,6 +2,7 @@
 //!
 //! If another change was first, or the answer to the append is lost, this reads on and decides again.
 
+use std::cell::OnceCell;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,6 +82,14 @@ impl SchemaRegistry {
                 if let (Some(problem), None) = (&snapshot.problem, &last.problem) {
                     tracing::warn!("the schema registry rejects changes, since {problem}");
                 }
+                let n_ignored = snapshot.contents.n_ignored;
+                if n_ignored > last.contents.n_ignored {
+                    tracing::warn!(
+                        "the schema registry ignores {n_ignored} of the schemas in _schemas: they are unreadable, or \
+                         Redpanda has written them for other offsets; if schemas are missing, copy the topic again \
+                         with `proglog backup --kafka`, which keeps the offsets"
+                    );
+                }
                 last = Arc::clone(&snapshot);
                 let registry = Arc::clone(&self);
                 let _ = spawn_blocking(move || registry.foreign_ids(&snapshot).update()).await;
@@ -113,7 +122,7 @@ impl SchemaRegistry {
         }
         let deadline = Instant::now() + RETRY_TIME;
         let mut attempts = Attempts { route, request, deadline, turn: None, unanswered: None };
-        loop {
+        let error = loop {
             let cause = match self.attempt(&mut attempts).await {
                 Ok(Some(body)) => return Ok(body),
                 Ok(None) => "Other changes were in the way".to_owned(),
@@ -121,13 +130,14 @@ impl SchemaRegistry {
                     sleep(RETRY_PAUSE).await;
                     error.message
                 }
-                Err(error) => return Err(error),
+                Err(error) => break error,
             };
             if Instant::now() >= deadline {
                 let message = format!("The request has timed out, so try it again. {cause}");
-                return Err(ApiError::new(TIMED_OUT, message));
+                break ApiError::new(TIMED_OUT, message);
             }
-        }
+        };
+        Err(if attempts.unanswered.is_some() { unknown_outcome() } else { error })
     }
 
     /// `None` if the request has to be decided again.
@@ -143,6 +153,8 @@ impl SchemaRegistry {
             earlier.outcome.event.iter().for_each(|event| request.actor.log(event));
             return Ok(Some(earlier.outcome.body.clone()));
         }
+        // Once another record has its offset, the earlier attempt can't be stored any more.
+        attempts.unanswered.take_if(|earlier| earlier.offset < snapshot.next);
         let outcome = self.decide(attempts.route, &request, &snapshot, true).await?;
         if outcome.records.is_empty() {
             return Ok(Some(outcome.body));
@@ -160,7 +172,8 @@ impl SchemaRegistry {
         let batch =
             Batch { records: outcome.records.clone(), expected_offset: Some(snapshot.next) };
         let appended = request.actor.record(outcome.event.clone(), self.append(log, batch)).await;
-        if matches!(appended, Err(ServiceError::AnswerLost)) {
+        // A registration has no event. It is safe to repeat, since it finds itself.
+        if outcome.event.is_some() && matches!(appended, Err(ServiceError::AnswerLost)) {
             attempts.unanswered = Some(Unanswered { log, offset: snapshot.next, outcome });
             return Err(ServiceError::AnswerLost.into());
         }
@@ -194,6 +207,7 @@ impl SchemaRegistry {
                 is_confirmed,
                 schemas_topic: &registry.schemas.topic,
                 foreign_ids: registry.foreign_ids(&snapshot),
+                users: OnceCell::new(),
             };
             let outcome = (route.handler)(&call);
             // Both a change and a rejection may be wrong without the missing records.

@@ -18,7 +18,7 @@ use crate::service::{Chunk, LogHandle, LogRegistry, Offset, Record, ScanLimits, 
 /// How much of the topic is read at a time.
 const SCAN_BYTES: usize = 1 << 20;
 
-/// How long an incomplete snapshot is used before the whole topic is read again.
+/// How long a registry uses a snapshot with damage before it reads the whole topic again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The schemas of a server, which all requests share.
@@ -40,7 +40,7 @@ pub(crate) struct Snapshot {
     pub(crate) next: Offset,
     /// Why schemas may be missing, and what to do.
     pub(crate) problem: Option<String>,
-    /// With a problem: when to start over.
+    /// With damage: when to start over.
     retry_at: Option<Instant>,
     /// The log's start, and how far its delete markers had been purged, when reading began.
     lowest: Offset,
@@ -71,7 +71,7 @@ impl Schemas {
     pub(crate) async fn read_local(self: &Arc<Self>) -> Result<Arc<Snapshot>, ServiceError> {
         let latest = self.latest();
         let is_current = match self.log().await? {
-            Some(log) => latest.may_continue(&log) && latest.next == log.info().next,
+            Some(log) => self.may_continue(&latest, &log) && latest.next == log.info().next,
             None => latest.log.is_none(),
         };
         if is_current {
@@ -82,7 +82,12 @@ impl Schemas {
         // A task runs to its end, even if its request is cancelled meanwhile.
         let read = tokio::spawn(async move {
             match schemas.log().await? {
-                Some(log) => reader.read(&log).await?,
+                Some(log) => {
+                    if !schemas.may_continue(&reader, &log) {
+                        *reader = Snapshot::at_start(&log).await?;
+                    }
+                    reader.read(&log).await?;
+                }
                 None => *reader = Snapshot::default(),
             }
             let snapshot = Arc::new(Snapshot::clone(&reader));
@@ -90,6 +95,13 @@ impl Schemas {
             Ok::<_, ServiceError>(snapshot)
         });
         read.await.map_err(ServiceError::of_task)?
+    }
+
+    fn may_continue(&self, snapshot: &Snapshot, log: &LogHandle) -> bool {
+        let is_retry_due = snapshot.retry_at.is_some_and(|time| Instant::now() >= time);
+        snapshot.log == Some(log.id)
+            && snapshot.lowest == log.info().lowest
+            && !(is_retry_due && self.logs.vitals.has_registry)
     }
 
     /// The first partition of the topic, if there is one.
@@ -131,16 +143,7 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    fn may_continue(&self, log: &LogHandle) -> bool {
-        self.log == Some(log.id)
-            && self.lowest == log.info().lowest
-            && self.retry_at.is_none_or(|time| Instant::now() < time)
-    }
-
     async fn read(&mut self, log: &LogHandle) -> Result<(), ServiceError> {
-        if !self.may_continue(log) {
-            *self = Snapshot::at_start(log).await?;
-        }
         let mut end = log.info().next;
         while self.next < end {
             let limits = ScanLimits {
@@ -187,7 +190,7 @@ impl Snapshot {
             self.note_damage(&damaged.reason);
         } else if self.contents.has_overflowed {
             let limit = MAX_CONTENTS_BYTES >> 20;
-            self.note_problem(format!(
+            self.problem.get_or_insert(format!(
                 "the schemas in the topic {DEFAULT_TOPIC} take more than {limit} MiB; delete some of them for good \
                  with the registry that wrote them, and compact the topic"
             ));
@@ -196,14 +199,10 @@ impl Snapshot {
     }
 
     fn note_damage(&mut self, reason: &str) {
-        self.note_problem(format!(
+        self.problem.get_or_insert(format!(
             "the topic {DEFAULT_TOPIC} is damaged: {reason}; restore it from a backup, or stop the server and run \
              `proglog verify --topic {DEFAULT_TOPIC}`, which says what to do"
         ));
-    }
-
-    fn note_problem(&mut self, problem: String) {
-        self.problem.get_or_insert(problem);
         self.retry_at = Some(Instant::now() + RETRY_INTERVAL);
     }
 }

@@ -51,7 +51,7 @@ fn each_route_needs_its_permission_on_the_topic_of_its_subject() {
         routes.extend(own.map(|(method, _)| (method.to_uppercase(), path)));
     }
     assert_eq!(routes.len(), 31);
-    routes.sort_by_key(|(method, _)| method == "DELETE");
+    routes.sort_by_key(|(method, _)| (method == "DELETE", method != "PUT"));
 
     for (method, path) in routes {
         let line = format!("{method} {path}")
@@ -72,7 +72,11 @@ fn each_route_needs_its_permission_on_the_topic_of_its_subject() {
                 continue;
             }
             let (status, response) = caller.send(&line, &body);
-            assert!([200, 404].contains(&status), "{who}: {line}: {response}");
+            // An earlier deletion has removed what a later one names.
+            assert!(
+                status == 200 || (status == 404 && method == "DELETE"),
+                "{who}: {line}: {response}"
+            );
             if ["/subjects", "/schemas"].contains(&path.as_str()) {
                 assert_eq!(response != json!([]), READERS.contains(who), "{who}: {response}");
             }

@@ -58,6 +58,7 @@ fn a_copied_topic_is_served_as_it_is_and_nothing_is_guessed() {
         version("two", 1, record("c")),
         version("broken", 2, json!({"schema": "{"})),
         version("ruled", 3, with(record("d"), rules.clone())),
+        version("unreadable", 8, json!({"schema": 5})),
         version("cycle", 4, list_of("cycle")),
         version(":.staging:plain", 7, record("e")),
         version("hidden", 5, record("f")),
@@ -87,10 +88,14 @@ fn a_copied_topic_is_served_as_it_is_and_nothing_is_guessed() {
     assert_eq!(client.call("GET /subjects?deletedOnly=true"), json!(["hidden"]));
     client.fails("GET /schemas/ids/6", 40403);
     client.fails("GET /schemas/ids/9", 40403);
+    assert_eq!(client.put("POST /subjects/unreadable/versions", &record("a"))["version"], 2);
+    until("a warning", || servers.said(0).contains("ignores 2 of the schemas").then_some(()));
 
     assert_eq!(client.register("ruled", &with(record("d"), rules.clone())), 3);
     assert_ne!(client.register("free", &record("d")), 3);
     client.rejects("POST /subjects/ruled/versions", &record("d e?"), 42205);
+    client.put("PUT /mode/a", &json!({"mode": "IMPORT"}));
+    client.rejects("POST /subjects/a/versions", &with(record("d"), json!({"id": 3})), 42205);
     client.call("DELETE /subjects/ruled");
     assert_eq!(client.call("GET /schemas/ids/3")["ruleSet"], rules["ruleSet"]);
     let last = block_on(servers.run(0, "read --topic _schemas")).unwrap();
@@ -139,6 +144,19 @@ fn a_running_registry_follows_a_restore_and_gives_a_forgotten_id_back() {
     assert_eq!(client.register("meanwhile", &record("c")), meanwhile);
     client.fails(&format!("GET /schemas/ids/{late}"), 40403);
     assert_eq!(client.register("late", &record("b")), late);
+
+    // This time the producer's schema takes the place of one that the backup has.
+    run("topics delete _schemas --yes");
+    let newer = client.register("early", &record("a b?"));
+    let replace = format!("topics restore _schemas --from {backup} --replace");
+    for words in [format!("{replace} --dry-run"), replace] {
+        let said = block_on(servers.run(0, &words)).unwrap_err();
+        assert!(said.contains("version 1 of the subject \"early\""), "{said}");
+    }
+    run("topics delete _schemas --yes");
+    run(&format!("topics restore _schemas --from {backup}"));
+    assert_eq!(client.register("early", &record("a b?")), newer);
+    assert_eq!(client.call("GET /subjects/early/versions/1")["id"], early);
 }
 
 #[test]

@@ -11,6 +11,7 @@ mod limits;
 mod live;
 mod merging;
 mod report;
+mod schemas;
 mod topic;
 
 use std::io::Write;

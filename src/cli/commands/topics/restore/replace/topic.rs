@@ -16,6 +16,7 @@ use super::super::transfer::{Destination, Sent};
 use super::limits::NewLimits;
 use super::live::{self, LiveLog};
 use super::merging::{Step, merge_next};
+use super::schemas::SchemaIds;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::BlockingClient;
@@ -38,6 +39,7 @@ pub(super) struct Topic<'a> {
     pub(super) logs: Vec<Sent>,
     first_live: Vec<Offset>,
     limits: Vec<NewLimits>,
+    schema_ids: SchemaIds,
     server_limit: Option<u64>,
     /// The number of live offsets that are marked as lost, and that the new logs leave out.
     pub(super) n_dropped_lost: u64,
@@ -81,7 +83,9 @@ impl<'a> Topic<'a> {
                 .add_counts(&Vec::from_iter(live.iter().map(LiveLog::stored_bytes)), &mut sources);
             Relation::CreatedAgain(placement)
         };
+        let keeps_offsets = matches!(relation, Relation::Continues(_));
         Ok(Topic {
+            schema_ids: SchemaIds::read(backup, &sources[0], keeps_offsets)?,
             name,
             backup,
             sources,
@@ -273,6 +277,7 @@ impl<'a> Topic<'a> {
             },
             &mut |partition, record| {
                 let partition = placement.place(partition, record.key)?;
+                self.schema_ids.admit(record)?;
                 self.limits[partition as usize].admit(record).map(|()| partition)
             },
         )
@@ -303,6 +308,7 @@ impl<'a> Topic<'a> {
             }
             for (record, _) in records(&live_frames).take_while(|(it, _)| it.offset < head.end) {
                 self.limits[number].admit(&record)?;
+                self.schema_ids.admit(&record)?;
                 sent.n_newer += 1;
                 sent.tally.n_records += 1;
             }
