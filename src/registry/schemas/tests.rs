@@ -64,7 +64,7 @@ fn numbers_are_ordered_by_all_their_digits() {
 
 #[test]
 fn bad_json_is_rejected_with_a_short_cause() {
-    let deep = "[".repeat(100_000) + &"]".repeat(100_000);
+    let deep = "[".repeat(100_000) + "]".repeat(100_000).as_str();
     let dense = format!("[{}{{}}]", "{},".repeat(200_000));
     let long = format!("\"{}\"", "x".repeat(4 << 20));
     for (text, expected) in [

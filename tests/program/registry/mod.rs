@@ -42,7 +42,7 @@ fn list_of(subject: &str) -> Value {
 
 /// The value with some more fields.
 fn with(mut value: Value, more: Value) -> Value {
-    value.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    value.as_object_mut().expect("an object").extend(more.as_object().expect("an object").clone());
     value
 }
 
@@ -72,7 +72,7 @@ impl Client<'_> {
 
     #[track_caller]
     fn register(&self, subject: &str, body: &Value) -> u64 {
-        self.put(&format!("POST /subjects/{subject}/versions"), body)["id"].as_u64().unwrap()
+        self.put(&format!("POST /subjects/{subject}/versions"), body)["id"].as_u64().expect("an id")
     }
 
     /// Returns the message.

@@ -15,7 +15,7 @@ use crate::servers::{Servers, program};
 fn run_on(dir: &Path, words: &str, input: &str) -> bool {
     let mut command = assert_cmd::Command::new(program());
     command.arg("-d").arg(dir).args(words.split(' ')).write_stdin(input);
-    command.output().unwrap().status.success()
+    command.output().expect("it runs").status.success()
 }
 
 /// A record of another registry, whose key has its fields in another order.
@@ -43,7 +43,8 @@ fn started(servers: Servers) -> Servers {
 
 /// The segments of the only named log.
 fn stores(dir: &Path) -> Vec<PathBuf> {
-    let entries = |dir: &Path| fs::read_dir(dir).into_iter().flatten().map(|it| it.unwrap().path());
+    let entries =
+        |dir: &Path| fs::read_dir(dir).into_iter().flatten().map(|it| it.expect("an entry").path());
     let files = entries(&dir.join("logs")).flat_map(|log| Vec::from_iter(entries(&log)));
     files.filter(|file| file.extension().is_some_and(|it| it == "store")).collect()
 }

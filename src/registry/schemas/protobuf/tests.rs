@@ -326,7 +326,7 @@ fn hostile_texts_are_bounded_in_memory_and_stack() {
         ProtobufSchema::parse("message M {}", &[Text { name: "a", text }; 100]).unwrap_err();
     assert!(error.to_string().contains("too long"), "{error}");
 
-    let any = "[a/google.protobuf.Any] {".repeat(5000) + &"}".repeat(5000);
+    let any = "[a/google.protobuf.Any] {".repeat(5000) + "}".repeat(5000).as_str();
     let ranges = String::from_iter((2..2000).map(|n| format!(", {n}")));
     for statement in [
         format!("option (confluent.message_meta) = {{ {any} }};"),
