@@ -117,6 +117,8 @@ fn the_size_limit_of_a_topic_with_gaps_applies_but_keeps_what_the_source_has() {
     // Retention visits the logs in the order of their names.
     copy.create_topic("z-new", 1, &[]).expect("created");
     produce(&mut copy, "z-new", &[two_days_old()]);
+    // Retention may have seen the topic while it was empty. A new limit ends its pause of a minute.
+    copy.set_config("z-new", "retention.ms", "3600000").expect("set");
     until("retention", || (bounds(&mut copy, "z-new") == [1, 1]).then_some(()));
     assert_eq!(bounds(&mut copy, "sized"), [0, 3]);
 
