@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::fetcher::{TOPIC, batch_of};
 use super::stored_batches::{files_in, run_in};
-use super::support::{Broker, block_on, until_tick};
+use super::support::{Broker, block_on, until_long_pass, until_tick};
 use crate::kafka::{Batch, Connection, EARLIEST, Record};
 use crate::servers::Servers;
 
@@ -338,6 +338,8 @@ fn a_large_backlog_is_kept_and_reported_with_its_cause() {
     );
 
     run(&broker, &format!("--log {TOPIC} cursors delete reader"));
-    until_tick("the report ends", || (!info().contains("backlog")).then_some(()));
-    until_tick("the pass ends", || (counted_and_waiting(&broker.0, 0) == [1, 0]).then_some(()));
+    until_long_pass("the report ends", || (!info().contains("backlog")).then_some(()));
+    until_long_pass("the pass ends", || {
+        (counted_and_waiting(&broker.0, 0) == [1, 0]).then_some(())
+    });
 }

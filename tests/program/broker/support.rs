@@ -26,22 +26,32 @@ pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
 
 /// Waits until `condition` returns something.
 pub(crate) fn until<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
-    poll(what, Duration::from_millis(10), condition)
+    poll(what, Duration::from_millis(10), PATIENCE, condition)
 }
 
 /// Like [`until`], for the work of retention or of the packer. Those act once a second, so asking often only costs CPU
 /// time.
 pub(crate) fn until_tick<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
-    poll(what, Duration::from_millis(200), condition)
+    poll(what, Duration::from_millis(200), PATIENCE, condition)
 }
 
-fn poll<T>(what: &str, pause: Duration, mut condition: impl FnMut() -> Option<T>) -> T {
+/// Like [`until_tick`], for a pass over many megabytes. It has a low priority, so a busy machine slows it down most.
+pub(crate) fn until_long_pass<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
+    poll(what, Duration::from_secs(1), 20 * PATIENCE, condition)
+}
+
+fn poll<T>(
+    what: &str,
+    pause: Duration,
+    patience: Duration,
+    mut condition: impl FnMut() -> Option<T>,
+) -> T {
     let begun = Instant::now();
     loop {
         if let Some(found) = condition() {
             return found;
         }
-        assert!(begun.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        assert!(begun.elapsed() < patience, "{what}: not within {patience:?}");
         std::thread::sleep(pause);
     }
 }

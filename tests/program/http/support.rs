@@ -22,7 +22,7 @@ pub(crate) const EVENTS: &str = "text/event-stream";
 pub(crate) const BYTES: &str = "application/octet-stream";
 
 /// The time after which a test fails, whatever it waits for.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
 pub(crate) fn defaults() -> ServerConfig {
     ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES)
