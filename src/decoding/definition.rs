@@ -58,8 +58,9 @@ impl Reference {
     }
 }
 
-/// Parses a client's JSON in bounded memory.
+/// Parses a client's JSON in bounded memory. It may begin with a byte-order mark.
 pub(crate) fn parse_untrusted<T: DeserializeOwned>(json: &[u8]) -> Result<T> {
+    let json = json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json);
     check_json_memory(json)?;
     serde_json::from_slice(json).map_err(|error| invalid(error.to_string()))
 }

@@ -40,6 +40,11 @@ impl Submission {
                 r#"the body has to be JSON such as {{"schema": "\"string\""}}: {error}"#
             ))
         })?;
+        // A schema's file may begin with a byte-order mark, which the parsers of its readers would reject.
+        if submission.definition.schema.starts_with('\u{feff}') {
+            submission.definition.schema.remove(0);
+        }
+
         let references = submission.definition.references.get_or_insert_default();
         if references.len() > MAX_REFERENCES
             || references.iter().any(|it| it.name.len().max(it.subject.len()) > MAX_NAME_BYTES)

@@ -20,6 +20,8 @@ fn a_schema_has_one_id_in_all_spellings_and_subjects() {
     let spaced = json!({"schema": spaced, "schemaType": "AVRO", "references": []});
     assert_eq!(client.put("POST /subjects/orders-value/versions", &spaced), first);
     assert_eq!(client.register("shop%2Fa.avsc", &spaced), id);
+    let marked = format!("\u{feff}{}\r\n", spaced["schema"].as_str().unwrap());
+    assert_eq!(client.register("orders-value", &json!({"schema": marked})), id);
     let second = client.register("orders-value", &record("a b?"));
 
     let version = with(with(record("a"), first.clone()), json!({"subject": "orders-value"}));
