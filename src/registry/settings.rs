@@ -17,7 +17,7 @@ pub(super) const MAX_NAME_BYTES: usize = 1024;
 /// A kind of setting.
 pub(super) struct Setting {
     key: fn(Option<String>) -> Key,
-    /// Its field in a record, and its name in messages.
+    /// The setting's field in a record, and its name in messages.
     field: &'static str,
     name: &'static str,
     /// The first is the default.

@@ -15,7 +15,7 @@ const MAX_DIGITS: usize = 1000;
 pub(super) struct Number {
     is_negative: bool,
     point: i16,
-    /// They neither begin nor end with 0.
+    /// The significant digits, which neither begin nor end with 0.
     digits: Arc<str>,
 }
 

@@ -31,7 +31,7 @@ pub(super) struct Keyword {
     pub(super) name: &'static str,
     /// The kinds of values that it constrains.
     pub(super) kinds: Kinds,
-    /// Its value without the subschemas. Names and allowed values are a sorted array, also the one value of `const`.
+    /// The keyword's value without its subschemas. Names and allowed values are a sorted array, even for `const`.
     pub(super) data: Value,
     /// If the subschemas have names, `data` has those in the same order.
     pub(super) schemas: Vec<NodeId>,

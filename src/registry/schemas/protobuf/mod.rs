@@ -39,7 +39,7 @@ type Imports<'a> = HashMap<&'a str, Arc<ProtoFile>>;
 
 #[derive(Debug)]
 pub(crate) struct ProtobufSchema {
-    /// Its first file is the schema's own.
+    /// The schema's own file, followed by those that it imports.
     linked: ProtoSchema,
     /// The text that was sent, or the printed descriptor.
     text: String,
