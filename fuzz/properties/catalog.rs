@@ -8,8 +8,8 @@ use crate::log::catalog::codec::encode;
 use crate::log::catalog::members::{ClassicSubscription, StoredGroup};
 use crate::log::catalog::tail::replay;
 use crate::log::copies::restore::Chunk;
-use crate::log::handles::producers::file::SavedTable;
 use crate::log::node::replica::{Checkpoint, Command, EntryKind, Round, WalEntry};
+use crate::log::producers::file::SavedTable;
 use crate::log::{Catalog, LogName};
 
 /// A catalog with the log `orders`, cursors, groups and a tail.

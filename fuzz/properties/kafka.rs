@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use crate::log::handles::producers::Content;
+use crate::log::producers::Content;
 use crate::log::{
     BatchCodec, Headers, Offset, Position, RecordRef, StorableRecords, extend_checksum,
 };

@@ -5,7 +5,7 @@
 use crate::log::base::format::checksum;
 use crate::log::base::format::pack::{BlockHeader, MAX_DECODED_BYTES, PackHead, claimed_position};
 use crate::log::base::types::CorruptReason;
-use crate::log::single::segments::pack::block::Block;
+use crate::log::segment::pack::block::Block;
 
 /// Takes `bytes` as a frame of a pack, as they are and with a valid checksum in place of their last four.
 ///

@@ -17,7 +17,7 @@ use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::catalog::{Change, Extent, LogEntry, LogSettings};
 use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
-use crate::log::single::segments::pack::writer::PackLayout;
+use crate::log::segment::pack::writer::PackLayout;
 use crate::log::{Log, LogConfig, LogId, Offset, SyncPolicy};
 
 /// A catalog with the log `orders`, cursors and groups.

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 
 use crate::locks::Mutex;
-use crate::log::handles::producers::SEQUENCE_MODULUS;
+use crate::log::producers::SEQUENCE_MODULUS;
 use crate::log::{LogId, LogName, LogSummary, Offset};
 use crate::service::Appended;
 use crate::wire::v1;

@@ -1,10 +1,10 @@
 //! Idempotent producers: a batch names who sends it, and its sequence, so that a retry isn't appended twice.
 //!
-//! `log::handles::producers` has the rules.
+//! `log::producers` has the rules.
 
 use aws_lc_rs::digest::{Context, SHA256};
 
-use crate::log::handles::producers::{Claim, KEY_EPOCH, SEQUENCE_MODULUS};
+use crate::log::producers::{Claim, KEY_EPOCH, SEQUENCE_MODULUS};
 use crate::log::{Offset, ProducerError, ProducerStamp};
 
 const MAX_ID_BYTES: usize = 255;

@@ -7,25 +7,23 @@ use super::source::Source;
 /// Stands for the loose files of a layer, which may import all of its folders.
 const LOOSE: &str = "";
 
-/// What each folder of a layer may import from the rest of that layer. A folder with folders is a layer, too.
-const FOLDERS: [(&str, &str, &[&str]); 45] = [
-    ("log", "base", &[]),
-    ("log", "single", &["base"]),
-    ("log", "catalog", &["base", "single"]),
-    ("log", "checking", &["base", "single", "catalog"]),
-    ("log", "handles", &["base", "single", "catalog", "checking"]),
-    ("log", "copies", &["base", "single", "catalog", "checking", "handles"]),
-    ("log", "node", &["base", "single", "catalog", "checking", "handles", "copies"]),
+/// The parts of `log`, each of which may import only those before it.
+const PARTS_OF_LOG: [&str; 12] = [
+    "base", "store", "index", "frames", "segment", "single", "catalog", "checking", "log",
+    "handles", "copies", "node",
+];
+
+/// What each folder of another layer may import from the rest of that layer. A folder with folders is a layer, too.
+const FOLDERS: [(&str, &str, &[&str]); 37] = [
     ("log::base", "types", &[]),
     ("log::base", "system", &["types"]),
     ("log::base", "format", &["types"]),
     ("log::base", "raft", &["types", "system", "format"]),
-    ("log::single", "segments", &[]),
     ("log::single", "transactions", &[]),
-    ("log::single", "reading", &["segments", "transactions"]),
-    ("log::single", "opening", &["segments", "transactions", "reading"]),
-    ("log::single", "writing", &["segments", "transactions", "reading"]),
-    ("log::single", "packing", &["segments", "transactions", "reading"]),
+    ("log::single", "reading", &["transactions"]),
+    ("log::single", "opening", &["transactions", "reading"]),
+    ("log::single", "writing", &["transactions", "reading"]),
+    ("log::single", "packing", &["transactions", "reading"]),
     ("service", "error", &[]),
     ("service", "retention", &[]),
     ("service", "kafka_settings", &[]),
@@ -181,10 +179,13 @@ pub(crate) fn upward(imports: &Imports) -> Vec<String> {
         module.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
     };
     let mut violations = Vec::new();
-    for (layer, own, allowed) in FOLDERS {
+    let parts =
+        PARTS_OF_LOG.iter().enumerate().map(|(at, part)| ("log", *part, &PARTS_OF_LOG[..at]));
+    let rows: Vec<_> = parts.chain(FOLDERS).collect();
+    for &(layer, own, allowed) in &rows {
         let folder_of = |module: &str| {
             let name = module.split("::").nth(layer.split("::").count());
-            let row = FOLDERS.iter().find(|row| row.0 == layer && Some(row.1) == name);
+            let row = rows.iter().find(|row| row.0 == layer && Some(row.1) == name);
             row.map_or(LOOSE, |row| row.1)
         };
         let path = format!("{layer}::{own}");

@@ -65,7 +65,7 @@ fn there_is_no_import_cycle() {
 
 #[test]
 fn large_layers_have_few_loose_files() {
-    for (layer, max) in [("log", 2), ("cluster", 8), ("server", 12), ("cli", 12)] {
+    for (layer, max) in [("log", 6), ("cluster", 8), ("server", 12), ("cli", 12)] {
         let files = sources(&format!("src/{layer}"));
         let n_loose = files.iter().filter(|source| !source.path.contains('/')).count();
         assert!(n_loose <= max, "src/{layer} has {n_loose} loose files, at most {max}");

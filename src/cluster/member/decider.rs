@@ -26,8 +26,8 @@ use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
-use crate::log::handles::producers::{MAX_TABLES_BYTES, ProducerTable};
 use crate::log::node::replica::{Command, Extent, Replica, Round};
+use crate::log::producers::{MAX_TABLES_BYTES, ProducerTable};
 use crate::log::{Catalog, LogError, LogId, Offset, check_batch};
 use crate::service::{Append, Decision, LogRef, NewRecord, Records, ServiceError, TopicRules};
 

@@ -5,7 +5,7 @@ use crate::cluster::peers::protocol::{
     WAL_PROTOCOL, protocol_of,
 };
 use crate::log::copies::restore::RestoreStep;
-use crate::log::handles::producers::Claim;
+use crate::log::producers::Claim;
 use crate::log::{
     BatchCodec, Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName,
     Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, StoredFeature, TopicAction,

@@ -8,9 +8,9 @@ use super::segment_check::{SegmentCheck, check_segment};
 use crate::locks::Mutex;
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::types::LogError;
+use crate::log::frames::processor_slot::ProcessorSlot;
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::segment_state::State;
-use crate::log::single::segments::processor_slot::ProcessorSlot;
 
 /// Checks all segments, with a thread for each CPU. Returns the results in the order of the segments.
 pub(super) fn check_all(

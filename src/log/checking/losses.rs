@@ -7,13 +7,13 @@ use crate::log::base::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Water
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::Access;
 use crate::log::base::types::{EntryId, LogError, Offset, Position};
+use crate::log::frames::frame_cursor::RecordPosition;
+use crate::log::frames::frame_error::FrameError;
+use crate::log::segment::pack::Pack;
+use crate::log::segment::{Lookup, read_frame_at};
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::recover;
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::frame_cursor::RecordPosition;
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::pack::Pack;
-use crate::log::single::segments::segment::{Lookup, read_frame_at};
 
 /// More than the frame of any record that a cluster accepts.
 const MAX_FRAME_BYTES: u64 = 16 << 20;

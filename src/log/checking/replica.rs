@@ -10,13 +10,13 @@ use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::{Access, StorageFile};
 use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::catalog::{Checkpoint, StoredLog};
+use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
+use crate::log::frames::frame_error::FrameError;
+use crate::log::index::{self, ENTRY_BYTES};
+use crate::log::segment::read_frame_at;
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::recover;
 use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::index::{self, ENTRY_BYTES};
-use crate::log::single::segments::segment::read_frame_at;
 
 impl StoredLog {
     /// Whether all records of a segment are trimmed, and a later one follows.

@@ -9,8 +9,8 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::Access;
 use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::catalog::{Checkpoint, OutcomeWatch};
+use crate::log::segment::pack::Pack;
 use crate::log::single::opening::segment_state::SegmentReport;
-use crate::log::single::segments::pack::Pack;
 
 /// One finding for each such segment. `node` has the directory of the log's node, and the log's id there.
 pub(super) fn findings(

@@ -12,13 +12,13 @@ use crate::log::base::format::stored_batch::StoredFrame;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{Access, StorageFile, write_full};
 use crate::log::base::types::{LogError, Offset, Position};
+use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
+use crate::log::frames::frame_error::FrameError;
+use crate::log::index::Index;
+use crate::log::segment::pack::writer::{PackLayout, PackWriter};
+use crate::log::segment::pack::{self, Pack};
 use crate::log::single::opening::recover::RecoveryPlan;
 use crate::log::single::opening::segment_state::{Files, SegmentReport, State};
-use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::index::Index;
-use crate::log::single::segments::pack::writer::{PackLayout, PackWriter};
-use crate::log::single::segments::pack::{self, Pack};
 
 /// The most lost records that get tombstones, each of which takes about 28 bytes.
 pub(in crate::log) const MAX_TOMBSTONES: u64 = 100_000_000;

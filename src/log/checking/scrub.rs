@@ -11,11 +11,11 @@ use crate::log::base::types::{
     CorruptReason, Corruption, LogError, LogId, LogName, Offset, Position,
 };
 use crate::log::catalog::{LogEntry, LogsFolder};
+use crate::log::segment::SegmentExtent;
+use crate::log::segment::own_store::{FirstFrame, OwnStore};
 use crate::log::single::opening::examine::{CheckDepth, examine_known};
 use crate::log::single::opening::segment_state::{SegmentReport, State};
 use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::segments::own_store::{FirstFrame, OwnStore};
-use crate::log::single::segments::segment::SegmentExtent;
 use crate::log::single::transactions::Outcomes;
 
 /// The file in `logs/` with the scrub's state.

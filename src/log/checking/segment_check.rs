@@ -14,13 +14,13 @@ use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::Access;
 use crate::log::base::types::{LogError, Offset, Position};
+use crate::log::frames::frame_cursor::RecordPosition;
+use crate::log::frames::frame_lengths::FrameRun;
+use crate::log::index::{Entry, EntryReader, SparseIndex};
 use crate::log::single::opening::damage::MAX_LISTED;
 use crate::log::single::opening::examine::{OtherWriter, examine_fully};
 use crate::log::single::opening::recovery_scan::Intact;
 use crate::log::single::opening::segment_state::{SegmentReport, State};
-use crate::log::single::segments::frame_cursor::RecordPosition;
-use crate::log::single::segments::frame_run::FrameRun;
-use crate::log::single::segments::index::{Entry, EntryReader, SparseIndex};
 
 /// Progress is reported after about this many bytes.
 const PROGRESS_BYTES: u64 = 1 << 20;

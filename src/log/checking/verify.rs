@@ -15,11 +15,11 @@ use crate::log::base::types::{
     CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail,
 };
 use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
+use crate::log::frames::frame_cursor::RecordPosition;
+use crate::log::segment::corruption;
 use crate::log::single::opening::bounds::{Bounds, lost_start_damage};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 use crate::log::single::opening::segment_state::State;
-use crate::log::single::segments::frame_cursor::RecordPosition;
-use crate::log::single::segments::segment::corruption;
 
 /// The result of [`verify`].
 #[derive(Clone, Debug, PartialEq, Eq)]

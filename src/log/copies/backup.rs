@@ -43,8 +43,8 @@ use crate::log::base::types::{
 use crate::log::catalog::{Baselines, Catalog, LogEntry};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::copies::receiver::Receiver;
-use crate::log::handles::log::Log;
 use crate::log::handles::log_set::LogSet;
+use crate::log::log::Log;
 use crate::log::single::transactions::Outcomes;
 use crate::log::single::writing::writer::Role;
 

@@ -17,13 +17,13 @@ use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::format::stored_batch::StoredFrame;
 use crate::log::base::format::{frame, pack::split_frame, record::TYPE_LOST};
 use crate::log::base::types::{LogError, Offset};
-use crate::log::handles::log::Log;
-use crate::log::handles::producers::transfer;
+use crate::log::log::Log;
+use crate::log::log::producers::transfer;
+use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::packing::new_pack::NewPack;
 use crate::log::single::packing::options::PackOptions;
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::reading::segment_size::share;
-use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
 

@@ -18,7 +18,7 @@ use crate::log::catalog::{
     SettingsChange,
 };
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 
 /// The named logs of a directory. Each is a plain log directory below `logs/`, with a writer of its own.
 ///

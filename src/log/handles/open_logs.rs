@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 
 use crate::locks::{Mutex, RwLock, RwLockWriteGuard};
 use crate::log::base::types::{LogError, LogId, Offset};
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
+use crate::log::segment::own_store::{FirstFrame, FirstFrames, OwnStore};
 use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::segments::own_store::{FirstFrame, FirstFrames, OwnStore};
 
 /// A log counts as busy if it is needed again this soon after its last use.
 const BUSY_WITHIN: Duration = Duration::from_secs(10);

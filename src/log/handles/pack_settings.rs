@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{Catalog, LogEntry, LogSettings};
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
+use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::packing::options::PackOptions;
-use crate::log::single::segments::pack::writer::PackLayout;
 
 impl Catalog {
     /// How the new packs of a log are written. Only partition 0 has to be in this catalog, unless it is `log` itself.

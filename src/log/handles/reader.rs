@@ -27,6 +27,7 @@ use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::{FileId, FileSystem, OsFileSystem};
 use crate::log::base::types::{LogError, Offset, Recovery};
 use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
+use crate::log::segment::own_store::{FirstFrame, FirstFrames};
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::opening::segment_state::CleanSegment;
 use crate::log::single::reading::ends::Ends;
@@ -37,7 +38,6 @@ use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::segment_size::SegmentSize;
 use crate::log::single::reading::time_search::stable_offset_at_time;
 use crate::log::single::reading::view::{SegmentInfo, View};
-use crate::log::single::segments::own_store::{FirstFrame, FirstFrames};
 
 /// The initial and the maximum interval of polling for another process's new records.
 const MIN_POLL: Duration = Duration::from_millis(1);
@@ -214,7 +214,7 @@ impl LogReader {
 
     /// The saved producer table, for a copy of this log. Empty if there is none.
     pub(crate) fn saved_producers(&self) -> Result<Vec<u8>, LogError> {
-        crate::log::handles::producers::transfer::export(&self.dir, &self.view)
+        crate::log::log::producers::transfer::export(&self.dir, &self.view)
     }
 
     /// The first offset that clients can read, from the disk or from a server's bucket.

@@ -84,7 +84,7 @@ use crate::log::base::types::{EntryId, LogError, LogId, LogName, Recovery};
 use crate::log::catalog::{Catalog, LogEntry, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::handles::open_logs::OpenLogs;
-use crate::log::handles::producers::ProducerBudget;
+use crate::log::log::producers::ProducerBudget;
 use crate::log::node::wal::MemberLog;
 pub(crate) use crate::log::single::packing::repair::SegmentRepair;
 pub(crate) use crate::log::single::packing::repair_error::{Protection, RepairError};

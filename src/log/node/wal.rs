@@ -45,7 +45,7 @@ use crate::log::base::raft::{CommittedFile, DurableFile, Journal, RaftDir};
 pub use crate::log::base::types::EntryId;
 use crate::log::base::types::{LogError, Offset, Recovery};
 use crate::log::checking::losses::OLD_VOTE;
-use crate::log::handles::log::{CommittedLog, Log};
+use crate::log::log::{CommittedLog, Log};
 
 /// The Raft log of one cluster node. Threads share it by reference or in an `Arc`.
 ///

@@ -1,6 +1,5 @@
 //! The files of one log. Nothing here knows about the catalog or about other logs.
 //!
-//! - `segments`: one store and its index
 //! - `transactions`: the outcomes of the log's transactions
 //! - `reading`: all segments as readers see them
 //! - `opening`: crash recovery
@@ -10,6 +9,5 @@
 pub(super) mod opening;
 pub(super) mod packing;
 pub(super) mod reading;
-pub(super) mod segments;
 pub(super) mod transactions;
 pub(super) mod writing;

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use crate::log::handles::producers::{self, Claim, Content, ProducerTable};
+use crate::log::producers::{self, Claim, Content, ProducerTable};
 use crate::log::{
     INDEX_ENTRY_BYTES, LogError, MAX_CREATED_BYTES, Numbers, Offset, Origin, ProducerError,
     StorableRecords, TransactionError,

@@ -19,7 +19,7 @@ use self::disk_monitor::DiskMonitor;
 use self::pool::Job;
 use self::slot::Slot;
 use self::storage::Storage;
-use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
+use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{CommittedLog, FrameForm, Frames, Log, LogError, Offset, max_segment_bytes};
 use crate::service::Evicted;
 use crate::service::logs::reads::{self, LocalCopy};

@@ -7,7 +7,7 @@ use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::protocol::{COMPRESSION_PROTOCOL, TRANSACTIONS_PROTOCOL};
 use crate::cluster::raft::tests::alone;
 use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
-use crate::log::handles::producers::Claim;
+use crate::log::producers::Claim;
 use crate::log::{
     Change, Definition, DefinitionChange, LogEntry, LogName, LogSettings, NumberEdit,
     ProducerEpoch, ProducerStamp, SegmentInfo, SettingsChange, Successor, TransactionChange,

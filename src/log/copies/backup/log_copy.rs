@@ -9,7 +9,7 @@ use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::copies::receiver::Receiver;
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::single::reading::frames::{Frames, tag_before};

@@ -11,10 +11,10 @@ use crate::log::base::format::compression::CAN_COMPRESS;
 use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::format::pack::PackHead;
 use crate::log::base::types::{LogError, Offset};
+use crate::log::segment::pack::writer::{PackLayout, PackWriter};
 use crate::log::single::packing::frame_copy::copy_frames;
 use crate::log::single::packing::new_pack::verify;
 use crate::log::single::reading::frames::Frames;
-use crate::log::single::segments::pack::writer::{PackLayout, PackWriter};
 
 /// What messages call the pack.
 const NAME: &str = "a pack for the bucket";

@@ -10,11 +10,11 @@ use crate::log::base::format::pack::{HEAD_BYTES, PackHead};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{OsFileSystem, StorageFile, read_full};
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
-use crate::log::handles::log::CommittedLog;
+use crate::log::log::CommittedLog;
+use crate::log::segment::Segment;
+use crate::log::segment::pack::Pack;
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::pack::Pack;
-use crate::log::single::segments::segment::Segment;
 
 /// An open pack of a bucket.
 #[derive(Debug)]

@@ -13,9 +13,9 @@ use crate::log::base::format::record::{RecordRef, TYPE_LOST};
 use crate::log::base::format::reserved_headers::MAX_CREATED_BYTES;
 use crate::log::base::types::{CatalogError, LogError, Offset};
 use crate::log::catalog::Extent;
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
+use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::reading::frames::Frames;
-use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
 

@@ -11,8 +11,8 @@ use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::copies::bucket::PackBuilder;
 use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::reading::frames::Frames;
-use crate::log::single::segments::pack::writer::PackLayout;
 
 /// A server removes nothing by age from a log whose newest record is this far in the future.
 const MAX_AHEAD_US: u64 = 3600 * 1_000_000;

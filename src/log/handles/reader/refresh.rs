@@ -9,12 +9,12 @@ use crate::log::base::raft::{CommittedFile, RaftDir};
 use crate::log::base::system::dir::{Listing, SegmentFiles};
 use crate::log::base::system::fs::{Access, StorageFile, read_full};
 use crate::log::base::types::{LogError, Offset, Recovery};
+use crate::log::index::Index;
+use crate::log::segment::{Lookup, Segment};
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::opening::examine::{self, OtherWriter, live_extent};
 use crate::log::single::opening::recover;
 use crate::log::single::opening::segment_state::{CleanSegment, SegmentReport};
-use crate::log::single::segments::index::Index;
-use crate::log::single::segments::segment::{Lookup, Segment};
 
 /// How many times a directory is examined if it keeps changing meanwhile.
 const REFRESH_ATTEMPTS: u32 = 5;

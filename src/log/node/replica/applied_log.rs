@@ -7,11 +7,11 @@ use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{CatalogError, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Extent, StoredLog};
-use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::{Files, LogFiles};
-use crate::log::handles::producers::{LogProducers, ProducerBudget};
+use crate::log::log::Log;
+use crate::log::log::producers::{LogProducers, ProducerBudget};
+use crate::log::segment::own_store::FirstFrame;
 use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::segments::own_store::FirstFrame;
 use crate::log::single::transactions::Numbers;
 
 /// A log that the applier writes.

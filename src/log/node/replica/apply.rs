@@ -12,7 +12,7 @@ use crate::log::base::format::message::DecodeError;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Catalog, Edit, Extent, LogEntry};
 use crate::log::copies::restore::Chunk;
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::single::reading::view::SegmentInfo;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;

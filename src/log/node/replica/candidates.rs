@@ -11,7 +11,7 @@ use super::applied_log::AppliedLog;
 use super::claim::{Claim, Confirmation};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{LogError, LogId, Offset};
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::single::opening::bounds::lost_start_damage;
 use crate::log::single::opening::survey::Candidate;
 

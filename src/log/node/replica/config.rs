@@ -8,7 +8,7 @@ use crate::log::base::types::{
     Commit, CommitPolicy, LogConfig, LogError, LogId, LogName, MAX_RECORD_BYTES_LIMIT, Observer,
     ObserverHandle, Recovery, RecoveryProgress, SyncPolicy,
 };
-use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
+use crate::log::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
 
 /// The default limit on the size of the WAL.
 pub(crate) const DEFAULT_WAL_BYTES: u64 = 1 << 30;

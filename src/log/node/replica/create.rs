@@ -17,7 +17,7 @@ use crate::log::base::types::{LogConfig, LogError, LogId, Offset};
 use crate::log::catalog::{Checkpoint, Extent, LogsFolder, StoredLog};
 use crate::log::checking::losses;
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::node::wal::{Boundary, Identity, MemberLog};
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::writing::writer::{Role, start_segment};

@@ -8,7 +8,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::Access;
 use crate::log::base::types::LogError;
 use crate::log::catalog::StoredLog;
-use crate::log::single::segments::index::ENTRY_BYTES;
+use crate::log::index::ENTRY_BYTES;
 
 /// Removes what a log has after its end in the checkpoint, and its trimmed segments.
 pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<(), LogError> {

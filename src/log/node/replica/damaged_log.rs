@@ -13,7 +13,7 @@ use crate::log::base::system::dir::{LogDir, QUARANTINE_DIR, SegmentFiles};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{Extent, StoredLog};
 use crate::log::checking::replica::check_log;
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::node::wal::MemberLog;
 use crate::log::single::opening::segment_state::SegmentReport;
 use crate::log::single::opening::survey::{ends_at, examine_if_readable};

@@ -10,8 +10,8 @@ use super::applied_log::AppliedLog;
 use super::damaged_log::has_peers;
 use crate::log::base::raft::RaftDir;
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
-use crate::log::handles::log::Log;
-use crate::log::single::segments::segment::Segment;
+use crate::log::log::Log;
+use crate::log::segment::Segment;
 
 impl Replica {
     /// Tells the observer of the error of an operation on a log, which may show damage. The log's files may be locked.

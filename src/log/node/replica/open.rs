@@ -22,7 +22,7 @@ use crate::log::base::types::{EntryId, LogError, LogId};
 use crate::log::catalog::{Checkpoint, LogsFolder, SharedCatalog};
 use crate::log::checking::{losses, replacement, replica as checks};
 use crate::log::handles::open_logs::OpenLogs;
-use crate::log::handles::producers::ProducerBudget;
+use crate::log::log::producers::ProducerBudget;
 use crate::log::node::wal::{Boundary, MemberLog, StoredPayload};
 use crate::log::single::reading::view::SegmentInfo;
 

@@ -14,7 +14,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs;
 use crate::log::base::types::{LogError, LogName, Offset};
 use crate::log::catalog::{Edit, Extent, LogEntry};
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::single::transactions::{
     AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes,
 };

@@ -10,7 +10,7 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{LogSettings, counted_for_hold};
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::single::packing::control::PassControl;
 use crate::log::single::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::single::reading::view::SegmentInfo;

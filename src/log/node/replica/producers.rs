@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::base::types::{LogError, LogId, Offset};
-use crate::log::handles::producers::{ProducerTable, TableCopy};
+use crate::log::log::producers::{ProducerTable, TableCopy};
 
 pub(super) type TableCopies = Vec<(Arc<AppliedLog>, TableCopy)>;
 

@@ -18,7 +18,7 @@ use super::applied_log::AppliedLog;
 use crate::log::base::system::dir::{LogDir, RAFT_DIR};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::single::packing::repair::{RepairedSegment, SegmentRepair};
 use crate::log::single::packing::repair_error::{Protection, RepairError};
 use crate::log::single::reading::frames::Frames;

@@ -12,7 +12,7 @@ use crate::log::base::system::rewriting::{FileFault, rewrite_if_damaged};
 use crate::log::base::types::LogError;
 use crate::log::catalog::Checkpoint;
 use crate::log::checking::scrub::{FileDamage, SegmentVerdict, check_store};
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::single::opening::examine::CheckDepth;
 
 impl Replica {

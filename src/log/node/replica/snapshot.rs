@@ -25,8 +25,8 @@ use crate::log::base::system::dir::{LogDir, RAFT_DIR};
 use crate::log::base::types::{LogConfig, LogError, LogId, Offset};
 use crate::log::catalog::{Catalog, Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::copies::receiver::Receiver;
-use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
+use crate::log::log::Log;
 use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::single::reading::frames::{FrameForm, Frames};
 

@@ -12,8 +12,8 @@ use crate::log::base::format::frame;
 use crate::log::base::format::message::{DecodeError, MALFORMED};
 use crate::log::base::format::record::NewRecord;
 use crate::log::base::types::{LogId, Offset};
+use crate::log::index::ENTRY_BYTES;
 use crate::log::node::wal::{StoredEntry, StoredPayload};
-use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::single::writing::received::count_in_stored_batches;
 
 /// The encoding of an entry's bytes.

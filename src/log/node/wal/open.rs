@@ -16,7 +16,7 @@ use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{CommitPolicy, EntryId, LogConfig, LogError, Offset, SyncPolicy};
 use crate::log::catalog::LogsFolder;
 use crate::log::checking::losses;
-use crate::log::handles::log::Log;
+use crate::log::log::Log;
 use crate::log::single::writing::writer::Role;
 
 impl MemberLog {

@@ -12,12 +12,12 @@ use super::segment_state::{Files, LastRecord, SegmentReport, State};
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::{Access, StorageFile};
 use crate::log::base::types::{CorruptReason, LogError, Offset, Position};
-use crate::log::single::segments::frame_cursor::RecordPosition;
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::frame_summary::FrameSummary;
-use crate::log::single::segments::index::{self, ENTRY_BYTES, SparseIndex};
-use crate::log::single::segments::pack::Pack;
-use crate::log::single::segments::segment::{SegmentExtent, corruption, read_frame_at};
+use crate::log::frames::frame_cursor::RecordPosition;
+use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_summary::FrameSummary;
+use crate::log::index::{self, ENTRY_BYTES, SparseIndex};
+use crate::log::segment::pack::Pack;
+use crate::log::segment::{SegmentExtent, corruption, read_frame_at};
 
 /// Whether another process is writing the segment now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,12 +8,12 @@ use super::segment_state::{LastRecord, SegmentReport, State};
 use crate::log::base::format::pack::{BlockKind, Table};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::Position;
-use crate::log::single::segments::frame_cursor::RecordPosition;
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::index::{ENTRY_BYTES, SparseIndex};
-use crate::log::single::segments::pack::block::{Block, BlockStart};
-use crate::log::single::segments::pack::{DamagedBlocks, Pack, Span};
-use crate::log::single::segments::segment::{SegmentExtent, corruption};
+use crate::log::frames::frame_cursor::RecordPosition;
+use crate::log::frames::frame_error::FrameError;
+use crate::log::index::{ENTRY_BYTES, SparseIndex};
+use crate::log::segment::pack::block::{Block, BlockStart};
+use crate::log::segment::pack::{DamagedBlocks, Pack, Span};
+use crate::log::segment::{SegmentExtent, corruption};
 
 /// Fills in what the head says. Returns `false` if the store is too short for its blocks.
 pub(super) fn examine_head(report: &mut SegmentReport, pack: &Pack) -> bool {

@@ -21,13 +21,13 @@ use crate::log::base::system::fs::{self, Access, StorageFile};
 use crate::log::base::types::{
     CorruptReason, Corruption, LogError, Offset, Position, Recovery, RelativeOffset,
 };
+use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
+use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_lengths::FrameRun;
+use crate::log::index::{ENTRY_BYTES, Entry, EntryWriter};
+use crate::log::segment::pack::{Pack, rewrite};
+use crate::log::segment::{Lookup, corruption};
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::frame_run::FrameRun;
-use crate::log::single::segments::index::{ENTRY_BYTES, Entry, EntryWriter};
-use crate::log::single::segments::pack::{Pack, rewrite};
-use crate::log::single::segments::segment::{Lookup, corruption};
 
 /// Recovery's decisions for all segments of a log.
 #[derive(Debug, Default)]

@@ -11,11 +11,11 @@ use crate::log::base::format::record::RecordRef;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{StorageFile, read_full};
 use crate::log::base::types::{CorruptReason, Offset, Position, RelativeOffset, TornTail};
-use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::frame_run::FrameRun;
-use crate::log::single::segments::index::{Entry, Index, SparseIndex};
-use crate::log::single::segments::segment::{SegmentExtent, corruption};
+use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
+use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_lengths::FrameRun;
+use crate::log::index::{Entry, Index, SparseIndex};
+use crate::log::segment::{SegmentExtent, corruption};
 
 /// Records that a scan has found intact.
 pub(in crate::log) enum Intact<'a> {

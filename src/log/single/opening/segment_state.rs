@@ -9,12 +9,12 @@ use crate::log::base::format::record::RecordRef;
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::{Access, FileId, StorageFile};
 use crate::log::base::types::{LogError, Offset, Position, TornTail};
-use crate::log::single::segments::frame_cursor::RecordPosition;
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::frame_run::FrameRun;
-use crate::log::single::segments::frame_summary::FrameSummary;
-use crate::log::single::segments::index::{self, ENTRY_BYTES, SparseIndex};
-use crate::log::single::segments::segment::{Lookup, Segment, SegmentExtent, read_frame_at};
+use crate::log::frames::frame_cursor::RecordPosition;
+use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_lengths::FrameRun;
+use crate::log::frames::frame_summary::FrameSummary;
+use crate::log::index::{self, ENTRY_BYTES, SparseIndex};
+use crate::log::segment::{Lookup, Segment, SegmentExtent, read_frame_at};
 
 /// The open files of a segment that is examined or repaired.
 #[derive(Debug)]

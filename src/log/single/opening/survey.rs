@@ -17,9 +17,9 @@ use super::recover::RecoveryPlan;
 use super::segment_state::SegmentReport;
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset};
+use crate::log::segment::{Lookup, Segment};
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::segment::{Lookup, Segment};
 
 /// What is wrong with a log.
 #[derive(Debug, Default)]

@@ -12,8 +12,8 @@ use crate::log::base::format::pack::split_frame;
 use crate::log::base::format::record::{RecordRef, TYPE_LOST};
 use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::base::types::{LogError, Offset};
+use crate::log::segment::pack::writer::PackWriter;
 use crate::log::single::reading::frames::Frames;
-use crate::log::single::segments::pack::writer::PackWriter;
 
 /// Does the work of [`NewPack::put_copied`](super::new_pack::NewPack::put_copied) for any writer. Returns whether the
 /// last frame is the last of its batch.

@@ -11,8 +11,8 @@ use super::replacement;
 use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::LogError;
-use crate::log::single::segments::pack::writer::PackLayout;
-use crate::log::single::segments::segment::{Item, Segment};
+use crate::log::segment::pack::writer::PackLayout;
+use crate::log::segment::{Item, Segment};
 
 /// How many small segments a log may end with.
 pub(crate) const MAX_SMALL_SEGMENTS: usize = 8;

@@ -10,11 +10,11 @@ use crate::log::base::format::pack::PackHead;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::write_full;
 use crate::log::base::types::{LogError, Offset, UnsafeRemoval};
+use crate::log::frames::frame_error::FrameError;
+use crate::log::index::ENTRY_BYTES;
+use crate::log::segment::pack::writer::{PackLayout, PackWriter};
+use crate::log::segment::pack::{Pack, Span};
 use crate::log::single::reading::frames::Frames;
-use crate::log::single::segments::frame_error::FrameError;
-use crate::log::single::segments::index::ENTRY_BYTES;
-use crate::log::single::segments::pack::writer::{PackLayout, PackWriter};
-use crate::log::single::segments::pack::{Pack, Span};
 
 /// The files `BASE.store.new` and `BASE.index.new`.
 #[derive(Debug)]

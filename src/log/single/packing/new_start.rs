@@ -4,8 +4,8 @@ use super::new_pack::NewPack;
 use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::single::segments::pack::writer::PackLayout;
-use crate::log::single::segments::segment::{Item, Segment};
+use crate::log::segment::pack::writer::PackLayout;
+use crate::log::segment::{Item, Segment};
 
 /// Writes the records of a sealed segment from `start` on into a new pack. That begins at `base`, which is at most
 /// `start`, and ends where the segment does.

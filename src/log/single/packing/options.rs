@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::log::base::types::Offset;
-use crate::log::single::segments::pack::writer::PackLayout;
+use crate::log::segment::pack::writer::PackLayout;
 
 /// Default of [`PackOptions::memory_bytes`]: 100 MiB, which hold 3.6 million keys.
 pub const DEFAULT_COMPACT_MEMORY_BYTES: u64 = 100 << 20;

@@ -28,11 +28,11 @@ use crate::log::base::format::record::RecordRef;
 use crate::log::base::format::stored_batch::StoredBatch;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{LogError, Offset};
+use crate::log::index::ENTRY_BYTES;
+use crate::log::segment::pack::Pack;
+use crate::log::segment::{Item, Segment};
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::index::ENTRY_BYTES;
-use crate::log::single::segments::pack::Pack;
-use crate::log::single::segments::segment::{Item, Segment};
 use crate::log::single::transactions::{Fate, Outcomes};
 
 /// The pass reports its progress, and can be stopped, each time that it has read this many bytes.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::options::PackOptions;
 use crate::log::base::format::pack::Aging;
 use crate::log::base::types::Offset;
-use crate::log::single::segments::segment::Segment;
+use crate::log::segment::Segment;
 
 /// A sealed segment that may be rewritten.
 #[derive(Clone, Debug)]

@@ -28,12 +28,12 @@ use crate::log::base::format::pack::{ONLY_GAPS, PackHead, split_frame};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{LogError, Offset};
+use crate::log::index::ENTRY_BYTES;
+use crate::log::segment::pack::Pack;
+use crate::log::segment::pack::writer::PackLayout;
+use crate::log::segment::{Segment, SegmentExtent};
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::index::ENTRY_BYTES;
-use crate::log::single::segments::pack::Pack;
-use crate::log::single::segments::pack::writer::PackLayout;
-use crate::log::single::segments::segment::{Segment, SegmentExtent};
 
 /// What identifies a sealed segment, even after its log was closed and opened again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::new_pack::NewPack;
 use crate::log::base::format::pack::PackHead;
 use crate::log::base::types::{LogError, UnsafeRemoval, check_removal};
-use crate::log::single::segments::segment::Segment;
+use crate::log::segment::Segment;
 
 /// Fails unless the pack has the offsets of its inputs, and says all that they say about removed records.
 pub(in crate::log) fn check(inputs: &[Arc<Segment>], pack: &PackHead) -> Result<(), UnsafeRemoval> {

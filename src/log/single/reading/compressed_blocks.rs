@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::log::base::format::pack::BlockKind;
-use crate::log::single::segments::pack::block::Block;
+use crate::log::segment::pack::block::Block;
 
 /// A block of a pack, of which all records were read and verified.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::scan::Scan;
 use super::view::View;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::single::segments::record_summary::RecordSummary;
+use crate::log::segment::record_summary::RecordSummary;
 
 /// The two ends of a log. The fields of a damaged record are `None`. The checksum of a long record
 /// isn't computed, so that the cost doesn't depend on its length.

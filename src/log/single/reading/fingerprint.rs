@@ -4,8 +4,8 @@
 use crate::log::base::format::checksum;
 use crate::log::base::format::record::{RecordRef, TYPE_LOST};
 use crate::log::base::types::{LogError, Offset};
-use crate::log::single::segments::segment::Segment;
-use crate::log::single::segments::segment_list::SegmentList;
+use crate::log::segment::Segment;
+use crate::log::segment::segment_list::SegmentList;
 
 /// Distinguishes one record from another with the same offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::TYPE_LOST;
 use crate::log::base::format::stored_batch::StoredBatch;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::single::segments::index::ENTRY_BYTES;
+use crate::log::index::ENTRY_BYTES;
 
 /// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
 const READ_BYTES: usize = 2 << 20;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::view::View;
-use crate::log::single::segments::segment::Segment;
+use crate::log::segment::Segment;
 
 impl View {
     /// The active segment, if `is_lost` holds for it. Takes no lock.

@@ -2,8 +2,8 @@
 
 use super::view::View;
 use crate::log::base::types::Offset;
-use crate::log::single::segments::index::ENTRY_BYTES;
-use crate::log::single::segments::segment::Segment;
+use crate::log::index::ENTRY_BYTES;
+use crate::log::segment::Segment;
 
 /// The packs of a log, and the work that waits for the next pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -16,12 +16,12 @@ use super::rule::Ruling;
 use super::view::View;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{LogError, Offset, Position};
-use crate::log::single::segments::frame_cursor::FrameCursor;
-use crate::log::single::segments::frame_cursor::run::Run;
-use crate::log::single::segments::open_files::OpenFiles;
-use crate::log::single::segments::pack::block::Block;
-use crate::log::single::segments::pack::cursor::PackCursor;
-use crate::log::single::segments::segment::Segment;
+use crate::log::frames::frame_cursor::FrameCursor;
+use crate::log::frames::frame_cursor::run::Run;
+use crate::log::segment::Segment;
+use crate::log::segment::open_files::OpenFiles;
+use crate::log::segment::pack::block::Block;
+use crate::log::segment::pack::cursor::PackCursor;
 
 /// Reads records in order. A scan keeps the files open that it is reading, so the record it
 /// returned last stays valid while the log is truncated. It may outlive the log that it came from,

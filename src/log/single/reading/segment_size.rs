@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use super::view::{SegmentInfo, View};
 use crate::log::base::types::Offset;
-use crate::log::single::segments::segment::Segment;
-use crate::log::single::segments::segment_list::SegmentList;
+use crate::log::segment::Segment;
+use crate::log::segment::segment_list::SegmentList;
 
 /// The size of a segment, or of a pack in a bucket.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::scan::Scan;
 use super::view::View;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::single::segments::segment::Segment;
+use crate::log::segment::Segment;
 use crate::log::{base::format::record::RecordRef, single::transactions::Fate};
 
 /// The first offset whose timestamp is `timestamp_us` or later, by binary search, since timestamps never decrease. A

@@ -25,11 +25,11 @@ use crate::log::base::format::stored_batch::StoredBatch;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::threading::AtomicU64;
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
-use crate::log::single::segments::own_store::FirstFrame;
-use crate::log::single::segments::pack::Pack;
-use crate::log::single::segments::record_summary::RecordSummary;
-use crate::log::single::segments::segment::Segment;
-use crate::log::single::segments::segment_list::SegmentList;
+use crate::log::segment::Segment;
+use crate::log::segment::own_store::FirstFrame;
+use crate::log::segment::pack::Pack;
+use crate::log::segment::record_summary::RecordSummary;
+use crate::log::segment::segment_list::SegmentList;
 
 /// One segment, as shown to callers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub struct SegmentInfo {
 impl SegmentInfo {
     /// Whether it is a pack of several offsets: only those have fewer index entries than offsets.
     pub(crate) fn is_pack(&self) -> bool {
-        let n_entries = self.index_bytes / crate::log::single::segments::index::ENTRY_BYTES;
+        let n_entries = self.index_bytes / crate::log::index::ENTRY_BYTES;
         n_entries < self.next_offset.since(self.base_offset)
     }
 

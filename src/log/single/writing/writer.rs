@@ -38,10 +38,10 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{
     CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
 };
+use crate::log::index::{Index, MappedIndex};
+use crate::log::segment::open_files::OpenFiles;
+use crate::log::segment::{Segment, SegmentExtent};
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::index::{Index, MappedIndex};
-use crate::log::single::segments::open_files::OpenFiles;
-use crate::log::single::segments::segment::{Segment, SegmentExtent};
 use early_sync::EarlySync;
 use preallocation::Preallocation;
 use space_needed::SpaceNeeded;

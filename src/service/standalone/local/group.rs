@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use super::pool::Job;
 use super::slot::Slot;
 use super::sync_load::SyncLoad;
-use crate::log::handles::producers::LoadedTable;
+use crate::log::producers::LoadedTable;
 use crate::log::{Appended, Durability, Log, LogError, Offset, SyncPolicy, WriteBuffer};
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::meter::{AppendStats, Meter};

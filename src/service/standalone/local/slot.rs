@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use self::gate::Gate;
 use crate::locks::Mutex;
 use crate::log::handles::open_logs::{Files, LogFiles, OpenLogs};
-use crate::log::handles::producers::{LogProducers, ProducerBudget};
+use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
     Catalog, Change, Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers,
     Offset, PackOptions, PackStatus, SegmentInfo, SegmentSize, StableHold, TimeRules,

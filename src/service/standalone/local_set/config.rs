@@ -1,6 +1,6 @@
 //! The limits of a server's logs.
 
-use crate::log::handles::producers::DEFAULT_DEDUP_BYTES;
+use crate::log::producers::DEFAULT_DEDUP_BYTES;
 use crate::log::{DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Release};
 use crate::service::{LocalLogConfig, Packing, Retention};
 

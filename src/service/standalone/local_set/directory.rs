@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use super::config::LocalLogSetConfig;
 use super::served_catalog::ServedCatalog;
 use crate::log::handles::open_logs::OpenLogs;
-use crate::log::handles::producers::{MAX_TABLES_BYTES, ProducerBudget};
+use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogConfig, LogError, LogId, LogName, LogReader,
     LogSet, LogSettings, Numbers, Offset, SyncPolicy, TimeRules, counted_for_hold,

@@ -8,7 +8,7 @@ use super::node::{self, IDS, apply_all, follow, for_each_end, n_entries};
 use super::random::Random;
 use super::snapshots;
 use crate::log::base::format::producer::ProducerStamp;
-use crate::log::handles::producers::{Claim, Content, Decision, KEY_EPOCH, ProducerTable};
+use crate::log::log::producers::{Claim, Content, Decision, KEY_EPOCH, ProducerTable};
 use crate::log::node::replica::{Command, LogCopy, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
 use crate::log::{LogId, NewRecord, Offset};

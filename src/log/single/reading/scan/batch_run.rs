@@ -18,10 +18,10 @@ use crate::log::base::format::pack::{BlockHeader, BlockKind};
 use crate::log::base::format::stored_batch::{CHECKSUM_FIELD_BYTES, StoredFrame, has_mark};
 use crate::log::base::system::fs::ReadMode;
 use crate::log::base::types::Offset;
+use crate::log::segment::dropped_elsewhere::DroppedElsewhere;
+use crate::log::segment::open_files::OpenFiles;
 use crate::log::single::reading::rule::Ruling;
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::dropped_elsewhere::DroppedElsewhere;
-use crate::log::single::segments::open_files::OpenFiles;
 
 /// Smaller frames are read several at a time. This much is still in the CPU's cache when it is verified.
 const READ_BYTES: usize = 128 << 10;

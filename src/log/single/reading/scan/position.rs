@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use super::{Scan, ScanPosition, note_lost};
 use crate::log::base::types::{LogError, Offset};
+use crate::log::segment::Segment;
+use crate::log::segment::open_files::OpenFiles;
+use crate::log::segment::pack::cursor::Found;
+use crate::log::segment::segment_list::SegmentList;
 use crate::log::single::reading::fingerprint::Fingerprint;
-use crate::log::single::segments::open_files::OpenFiles;
-use crate::log::single::segments::pack::cursor::Found;
-use crate::log::single::segments::segment::Segment;
-use crate::log::single::segments::segment_list::SegmentList;
 
 /// The file that a scan is pinned to.
 pub(in crate::log::single::reading) struct Pinned {

@@ -6,10 +6,10 @@ use super::{Scan, ScanPosition};
 use crate::log::base::format::frame::{self, TransactionHint};
 use crate::log::base::format::stored_batch::StoredBatch;
 use crate::log::base::types::{LogError, Offset, Position};
+use crate::log::frames::frame_error::FrameError;
 use crate::log::single::reading::gate::{Gate, Step};
 use crate::log::single::reading::rule::Ruling;
 use crate::log::single::reading::view::View;
-use crate::log::single::segments::frame_error::FrameError;
 
 impl Scan {
     /// A scan that keeps the rule for reading. `from` may be at most the log's end.

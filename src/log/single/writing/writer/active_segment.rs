@@ -5,9 +5,9 @@ use std::sync::Arc;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{Access, StorageFile};
 use crate::log::base::types::{LogConfig, LogError, Offset};
-use crate::log::single::segments::index::{self, Index, MappedIndex};
-use crate::log::single::segments::open_files::OpenFiles;
-use crate::log::single::segments::segment::{Segment, SegmentExtent};
+use crate::log::index::{self, Index, MappedIndex};
+use crate::log::segment::open_files::OpenFiles;
+use crate::log::segment::{Segment, SegmentExtent};
 
 /// The most bytes that a batch may take in a store, unless it is a single record.
 pub(in crate::log) const MAX_BATCH_BYTES: u64 = 64 << 20;

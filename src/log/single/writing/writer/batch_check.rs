@@ -7,7 +7,7 @@ use super::active_segment::MAX_BATCH_BYTES;
 use crate::log::base::format::record::NewRecord;
 use crate::log::base::format::stored_batch::StorableRecords;
 use crate::log::base::types::{LogError, Offset, TransactionError};
-use crate::log::single::segments::index::{ENTRY_BYTES, Index};
+use crate::log::index::{ENTRY_BYTES, Index};
 use crate::log::single::writing::batch::{BatchSize, check_batch};
 use crate::log::single::writing::received::ReceivedBatch;
 

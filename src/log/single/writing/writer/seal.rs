@@ -9,9 +9,9 @@ use super::early_sync::EarlySync;
 use super::space_needed::SpaceNeeded;
 use crate::log::base::system::fs::StorageFile;
 use crate::log::base::types::{CommitPolicy, LogError, Stopwatch};
-use crate::log::single::segments::index::ENTRY_BYTES;
-use crate::log::single::segments::pack::Pack;
-use crate::log::single::segments::segment::Segment;
+use crate::log::index::ENTRY_BYTES;
+use crate::log::segment::Segment;
+use crate::log::segment::pack::Pack;
 use crate::log::single::writing::writer::Writer;
 
 impl Writer {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::log::base::types::{LogError, ObserverHandle, Offset, Stopwatch};
-use crate::log::single::segments::open_files::OpenFiles;
+use crate::log::segment::open_files::OpenFiles;
 
 /// A sync of the active store, and what the writer has to know when it is done.
 #[derive(Debug)]

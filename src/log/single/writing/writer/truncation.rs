@@ -10,9 +10,9 @@ use crate::log::base::system::dir::SegmentFiles;
 use crate::log::base::system::fs;
 use crate::log::base::system::threading::MutexGuard;
 use crate::log::base::types::{LogError, Offset, SyncPolicy};
-use crate::log::single::segments::index::{ENTRY_BYTES, Index};
-use crate::log::single::segments::open_files::OpenFiles;
-use crate::log::single::segments::segment::SegmentExtent;
+use crate::log::index::{ENTRY_BYTES, Index};
+use crate::log::segment::SegmentExtent;
+use crate::log::segment::open_files::OpenFiles;
 use crate::log::single::writing::writer::Writer;
 
 impl Writer {

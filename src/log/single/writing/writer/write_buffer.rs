@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use crate::log::base::types::{Offset, Position, RelativeOffset};
-use crate::log::single::segments::index::{Entry, EntryBytes};
+use crate::log::index::{Entry, EntryBytes};
 
 /// The most bytes of the buffer that are kept between writes.
 const MAX_IDLE_BYTES: usize = 4 << 20;

@@ -8,8 +8,8 @@ use super::space_needed::SpaceNeeded;
 use super::{Role, Writer};
 use crate::log::base::system::fs;
 use crate::log::base::types::{Commit, LogError, Offset, SPANS, Stopwatch, SyncPolicy};
-use crate::log::single::segments::own_store::FirstFrame;
-use crate::log::single::segments::segment::SegmentExtent;
+use crate::log::segment::SegmentExtent;
+use crate::log::segment::own_store::FirstFrame;
 
 impl Writer {
     /// Writes the staged batches with the durability of the log's policy, and makes them visible.

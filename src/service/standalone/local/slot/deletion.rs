@@ -1,4 +1,4 @@
-//! Kafka's DeleteRecords in a slot's log. `src/log/handles/log/deletion.rs` explains where the new start is stored.
+//! Kafka's DeleteRecords in a slot's log. `src/log/log/deletion.rs` explains where the new start is stored.
 
 use std::sync::Arc;
 

@@ -1,0 +1,174 @@
+//! Lets a reader's cursor take the records of a plain batch where they are, without reading or expanding all of it.
+//!
+//! Recovery, `verify` and `repair` accept or reject a frame as a whole, and so do copies.
+
+use super::run::Run;
+use super::{FrameCursor, RecordPosition};
+use crate::log::base::format::frame;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::types::{Offset, Position};
+use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_reader::FrameReader;
+use crate::log::frames::plain_batch::PlainBatch;
+
+impl FrameCursor {
+    /// A cursor at the start of a plain batch, which takes over the reader of its outline.
+    pub(in crate::log) fn at_plain_batch(
+        reader: FrameReader,
+        base: Offset,
+        plain: PlainBatch,
+    ) -> FrameCursor {
+        let position = Position(plain.position);
+        let start = RecordPosition { offset: plain.batch().offset, position };
+        let mut cursor = FrameCursor::with_reader(reader, base, start);
+        cursor.enter_in_place(plain);
+        cursor
+    }
+
+    /// Enters the next frame if this is a reader's cursor, and that frame is the expected plain batch.
+    #[inline]
+    pub(super) fn enter_plain_batch(&mut self, end: u64) -> bool {
+        self.cached_as.is_some()
+            && PlainBatch::read(&mut self.reader, self.position, end)
+                .is_some_and(|plain| self.enter_in_place(plain))
+            && self.meets_demand(end)
+    }
+
+    /// Moves past the next frame if it is the expected plain batch, and all of it is intact. Passes its first record and
+    /// its last one to `take`; the latter counts all bytes of the frame. Returns `false` for any other kind of frame.
+    /// After an error the cursor hasn't moved.
+    pub(in crate::log) fn skip_plain_batch(
+        &mut self,
+        end: u64,
+        take: impl FnOnce(&RecordRef<'_>, &RecordRef<'_>),
+    ) -> Result<bool, FrameError> {
+        if self.current_batch().is_some() {
+            return Ok(false);
+        }
+        let Some(plain) = PlainBatch::try_read(&mut self.reader, self.position, end)? else {
+            return Ok(false);
+        };
+        let batch = *plain.batch();
+        let n_bytes = plain.n_bytes;
+        let [first, last] = plain.check(&mut self.reader)?;
+        let first = frame::decode_with(&first, true)?;
+        let last = frame::decode_with(&last, true)?;
+        self.enter(batch, n_bytes)?;
+        let segment = self.base;
+        let position = Position(self.position);
+        self.advance_in_batch(batch.end());
+        take(
+            &RecordRef { segment, position, frame_bytes: 0, ..first },
+            &RecordRef { segment, position, frame_bytes: n_bytes, ..last },
+        );
+        Ok(true)
+    }
+
+    /// Makes the cursor return no record of a plain batch that is damaged anywhere. A copy needs that, because a repair
+    /// discards the whole batch, and the copy would then no longer match its source.
+    pub(in crate::log) fn demand_whole_batches(&mut self, end: u64) {
+        self.demands_whole_batches = true;
+        self.meets_demand(end);
+    }
+
+    /// Leaves the current batch if it has to be whole and isn't. The next read then reports its frame as damaged.
+    fn meets_demand(&mut self, end: u64) -> bool {
+        let is_met = !self.demands_whole_batches || self.load_whole_batch(end);
+        if !is_met {
+            self.batch = None;
+        }
+        is_met
+    }
+
+    /// In a plain batch, moves past the section with the next record. Returns `false` anywhere else.
+    pub(in crate::log) fn skip_section(&mut self) -> bool {
+        let plain = self.current_batch().and_then(|entered| entered.plain.as_ref());
+        let Some(next) = plain.and_then(|plain| plain.end_of_section(self.expected)) else {
+            return false;
+        };
+        self.advance_in_batch(next);
+        true
+    }
+
+    fn enter_in_place(&mut self, plain: PlainBatch) -> bool {
+        let is_entered = self.enter(*plain.batch(), plain.n_bytes).is_ok();
+        if is_entered && let Some(entered) = &mut self.batch {
+            entered.plain = Some(plain);
+        }
+        is_entered
+    }
+
+    /// Reads the next frame, or in a plain batch the section with the next record. An error is returned again when the
+    /// record is requested.
+    #[inline(never)]
+    pub(super) fn read_next_bytes(&mut self, end: u64) {
+        if self.current_batch().is_none() && !self.enter_plain_batch(end) {
+            self.reader.holds_or_reads(self.position, end);
+        } else if let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) {
+            let _ = plain.load(&mut self.reader, self.expected);
+        }
+    }
+
+    /// Makes sure that [`FrameCursor::stored_frame`] can return the current batch. Returns `false` if some of it is
+    /// damaged or can't be read.
+    pub(in crate::log) fn load_whole_batch(&mut self, end: u64) -> bool {
+        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else { return true };
+        plain.forget_buffer();
+        let read = self.reader.read_frame(plain.position, end, plain.batch().offset);
+        let stored =
+            read.ok().and_then(|n_bytes| self.reader.stored_batch(plain.position, n_bytes));
+        let is_intact = stored.is_some_and(|stored| stored.batch == *plain.batch());
+        if is_intact {
+            plain.trust_buffer();
+        }
+        is_intact
+    }
+
+    /// If the cursor reads a plain batch in place: the number of its transaction, or 0.
+    #[inline(always)]
+    pub(in crate::log) fn transaction_in_place(&self) -> Option<u64> {
+        Some(self.current_batch()?.plain.as_ref()?.batch().transaction)
+    }
+
+    /// In a plain batch, appends the frames of the next records before `until`, but never that of its last record.
+    /// Returns the bytes that they take in the batch.
+    pub(in crate::log) fn expand_run(&mut self, until: Offset, frames: &mut Vec<u8>) -> usize {
+        let from = self.expected;
+        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else { return 0 };
+        let Some(start) = plain.start_of_run(from) else { return 0 };
+        let last = Offset(plain.batch().end().0 - 1);
+        let end = plain.expand_run(&self.reader, until.min(last), frames);
+        self.advance_in_batch(from.plus(end.n_records - start.n_records));
+        end.position - start.position
+    }
+
+    /// [`FrameCursor::take_run`] within the current plain batch. Also returns the offset after the run.
+    #[inline(never)]
+    pub(in crate::log) fn take_run_in_place(
+        &mut self,
+        until: Offset,
+        mut take: impl FnMut(&RecordRef<'_>) -> bool,
+    ) -> (Run<'_>, Offset) {
+        let segment = self.base;
+        let position = Position(self.position);
+        let from = self.expected;
+        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else {
+            return (Run::default(), from);
+        };
+        let Some(start) = plain.start_of_run(from) else { return (Run::default(), from) };
+        let end = plain.take_run(
+            &self.reader,
+            until,
+            #[inline(always)]
+            |record| take(&RecordRef { segment, position, ..record }),
+        );
+        let next = from.plus(end.n_records - start.n_records);
+        self.advance_in_batch(next);
+        let run = self.batch.as_ref().and_then(|entered| {
+            let held = entered.plain.as_ref()?.held_from(&self.reader, start);
+            let bytes = held.get(..end.position - start.position)?;
+            Some(Run::in_batch(&entered.batch, bytes, start, segment, position))
+        });
+        (run.unwrap_or_default(), next)
+    }
+}

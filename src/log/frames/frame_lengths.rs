@@ -1,0 +1,90 @@
+//! The lengths of consecutive frames, as varints: mostly a byte or two each.
+//!
+//! Recovery reads the frames of a segment to find its end. With their lengths in memory it can
+//! write a new index without reading them again.
+
+use super::frame_cursor::RecordPosition;
+use crate::log::base::format::protobuf::{Fields, put_varint};
+use crate::log::base::types::{Offset, Position};
+use crate::log::index::Entry;
+
+/// The most memory that the lengths may take. A segment of 1 GiB with records of 1 KiB takes 2 MiB.
+const MAX_LENGTHS_BYTES: usize = 16 << 20;
+
+/// Consecutive frames, from a known position on.
+#[derive(Clone, Debug)]
+pub(in crate::log) struct FrameRun {
+    start: RecordPosition,
+    /// The length of each frame as a varint; `None` if they aren't known or would take too much
+    /// memory.
+    lengths: Option<Vec<u8>>,
+}
+
+impl FrameRun {
+    /// A run that starts empty and is filled by [`FrameRun::note`].
+    pub(in crate::log) fn new(start: RecordPosition) -> Self {
+        FrameRun { start, lengths: Some(Vec::new()) }
+    }
+
+    /// A run whose lengths aren't known: to write its index, the frames have to be read again.
+    pub(in crate::log) fn unknown(start: RecordPosition) -> Self {
+        FrameRun { start, lengths: None }
+    }
+
+    /// Adds the next record, with the length of its frame. In a stored batch, that is 0 for all records but the last.
+    #[inline]
+    pub(in crate::log) fn note(&mut self, frame_bytes: u64) {
+        if let Some(lengths) = &mut self.lengths {
+            put_varint(lengths, frame_bytes);
+            if lengths.len() > MAX_LENGTHS_BYTES {
+                self.lengths = None;
+            }
+        }
+    }
+
+    /// The first record, and where its frame starts.
+    pub(in crate::log) fn start(&self) -> RecordPosition {
+        self.start
+    }
+
+    /// The index entries of the frames, in a segment that starts at `base`; `None` if the lengths
+    /// aren't known.
+    pub(in crate::log) fn entries(&self, base: Offset) -> Option<impl Iterator<Item = Entry>> {
+        let mut fields = Fields { rest: self.lengths.as_deref()? };
+        let RecordPosition { mut offset, position: Position(mut position) } = self.start;
+        Some(std::iter::from_fn(move || {
+            let frame_bytes = fields.varint().ok()?;
+            let entry = Entry { relative: offset.relative_to(base)?, position: Position(position) };
+            offset = offset.next();
+            position += frame_bytes;
+            Some(entry)
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::base::types::RelativeOffset;
+
+    const START: RecordPosition = RecordPosition { offset: Offset(105), position: Position(1000) };
+
+    #[test]
+    fn entries_are_where_the_frames_are() {
+        let mut run = FrameRun::new(START);
+        [22, 300, 1 << 20].into_iter().for_each(|frame_bytes| run.note(frame_bytes));
+        let entry = |relative, position| Entry {
+            relative: RelativeOffset(relative),
+            position: Position(position),
+        };
+        let entries: Vec<Entry> = run.entries(Offset(100)).expect("known").collect();
+        assert_eq!(entries, [entry(5, 1000), entry(6, 1022), entry(7, 1322)]);
+    }
+
+    #[test]
+    fn too_many_frames_are_forgotten() {
+        let mut run = FrameRun::new(START);
+        (0..=MAX_LENGTHS_BYTES).for_each(|_| run.note(22));
+        assert!(run.entries(Offset(100)).is_none());
+    }
+}

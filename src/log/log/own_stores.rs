@@ -1,0 +1,33 @@
+//! Lets a server's log recognize its own stores. `segment/own_store.rs` says how.
+
+use crate::log::log::Log;
+use crate::log::segment::Segment;
+use crate::log::segment::own_store::{FirstFrame, FirstFrames};
+
+impl Log {
+    /// Makes reads fail in a store that is replaced from now on, or that no longer has its `known` first frame. Has to
+    /// be called before the log is shared.
+    pub(crate) fn know_stores(&self, known: &FirstFrames) {
+        self.view.set_knows_stores();
+        // A damaged log may have a foreign store already. The right one must not count as foreign when it is put back.
+        let is_intact = self.recovery.damage.is_empty();
+        for segment in self.view.segments().iter().filter(|it| it.base < it.next()) {
+            let read = || FirstFrame::in_dir(&self.dir, segment.base).filter(|_| is_intact);
+            segment.first_frame.set(known.get(&segment.base).copied().or_else(read));
+        }
+    }
+
+    /// Makes a standalone log reject appends if its active store was deleted or replaced, and returns whether this call
+    /// has done so. Waits for the writer only then.
+    pub(crate) fn reject_if_store_is_lost(&self) -> bool {
+        self.view.lost_active(Segment::is_removed_or_replaced).is_some()
+            && self.writer().check_store().is_err()
+    }
+
+    pub(in crate::log) fn first_frames(&self) -> FirstFrames {
+        let segments = self.view.segments();
+        // An empty segment may remember the frame of a write that has failed.
+        let filled = segments.iter().filter(|it| it.base < it.next());
+        filled.filter_map(|it| Some((it.base, it.first_frame.get()?))).collect()
+    }
+}

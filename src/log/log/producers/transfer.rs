@@ -1,0 +1,56 @@
+//! Gives a log's producer table to a copy: to every snapshot, and to the backup or restore of a compacted log.
+//!
+//! A restored plain log finds its producers by reading its frames. A compacted log no longer has all of those, so
+//! without the table a retry would look new, and put an old value over a newer one.
+
+use super::file::SavedTable;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::LogError;
+use crate::log::log::Log;
+use crate::log::single::reading::frames::tag_before;
+use crate::log::single::reading::view::View;
+
+/// Whether a table was saved for this log, and reaches the records that compaction has left untouched.
+fn fits(saved: &SavedTable, view: &View) -> Result<bool, LogError> {
+    let start = view.first_local().max(view.segments().compacted_to());
+    Ok((start..=view.append_offset()).contains(&saved.end)
+        && (saved.end == view.first_local() || tag_before(view, saved.end)? == saved.tag))
+}
+
+/// The bytes of a log's saved table. They are empty if it has none, or one that doesn't fit it. Changes no file.
+pub(in crate::log) fn export(dir: &LogDir, view: &View) -> Result<Vec<u8>, LogError> {
+    let bytes = SavedTable::read_bytes(dir)?.unwrap_or_default();
+    match SavedTable::decode(&bytes) {
+        // A reader in another process may not have seen the newest records yet.
+        Some(saved) if saved.end > view.append_offset() || fits(&saved, view)? => Ok(bytes),
+        _ => Ok(Vec::new()),
+    }
+}
+
+/// Whether a copy is compacted, and has no table that covers the compacted records.
+pub(in crate::log) fn is_needed(copy: &Log) -> Result<bool, LogError> {
+    let is_compacted = copy.view().segments().compacted_to().0 > 0;
+    Ok(is_compacted && export(copy.dir(), copy.view())?.is_empty())
+}
+
+/// Durably saves the source's table for a copy, without the batches beyond the copy's end. A table that doesn't fit
+/// the copy is ignored.
+pub(in crate::log) fn import(copy: &Log, bytes: &[u8]) -> Result<(), LogError> {
+    let Some(mut saved) = SavedTable::decode(bytes) else { return Ok(()) };
+    let end = copy.append_offset();
+    // The source has no tag if it has removed the last record since that was copied.
+    if saved.end > end || saved.end == end && saved.tag.is_none() {
+        saved.batches.retain(|it| it.first_offset.plus(it.content.n_records.into()) <= end);
+        saved.end = end;
+        saved.horizon = saved.horizon.min(end);
+        saved.tag = tag_before(copy.view(), end)?;
+    }
+    if !fits(&saved, copy.view())? {
+        return Ok(());
+    }
+    copy.sync()?;
+    saved.write(copy.dir(), true)
+}
+
+#[cfg(all(test, not(feature = "shuttle")))]
+mod tests;

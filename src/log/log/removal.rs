@@ -1,0 +1,105 @@
+//! Removes the oldest segments.
+//!
+//! Invariant: readers no longer see a segment when its files are removed.
+
+use crate::log::base::system::dir::SegmentFiles;
+use crate::log::base::system::writer_lock::WriterLock;
+use crate::log::base::types::{LogError, Offset};
+use crate::log::log::Log;
+
+/// How many segments leave the list at once. Each change copies a part of the list, which may be
+/// long.
+const MAX_REMOVED_TOGETHER: usize = 64;
+
+/// How far a removal of old segments has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Removal {
+    Partial,
+    Complete,
+}
+
+impl Log {
+    /// Like [`Log::truncate_before`], but the next offset empties the log: the active segment is sealed, and removed.
+    /// Returns the first offset that is still stored.
+    pub(crate) fn trim(&self, offset: Offset) -> Result<Offset, LogError> {
+        // This comes first, since a full disk has no space for the next segment.
+        self.truncate_before(offset)?;
+        if self.first_local() == offset || offset.min(self.stable_offset()) < self.append_offset() {
+            return Ok(self.first_local());
+        }
+        match self.seal() {
+            Err(error) if error.is_full_disk() => {}
+            sealed => _ = sealed.and_then(|()| self.truncate_before(offset))?,
+        }
+        Ok(self.first_local())
+    }
+
+    /// Removes the segments that lie wholly below `offset`, but never the active one.
+    pub(super) fn remove_below(
+        &self,
+        offset: Offset,
+        lock: &mut WriterLock,
+    ) -> Result<(), LogError> {
+        loop {
+            let mut n_removed = 0;
+            let removed = self.remove_oldest(offset, lock, &mut n_removed);
+            self.unlist_oldest(n_removed);
+            if removed? == Removal::Complete {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Takes the oldest `n_removed` segments out of the list.
+    fn unlist_oldest(&self, n_removed: usize) {
+        if n_removed == 0 {
+            return;
+        }
+        let writer = self.group_commit.writer();
+        let mut segments = (*self.view.segments()).clone();
+        segments.remove_first(n_removed);
+        let previous = self.view.set_segments(segments);
+        // The previous list may hold the last handles of the removed files. Closing them frees their
+        // blocks, which can take long: appends mustn't wait for that.
+        drop(writer);
+        drop(previous);
+    }
+
+    /// Removes the files of the oldest segments, up to [`MAX_REMOVED_TOGETHER`], and counts them in `n_removed`. A
+    /// segment leaves the list only once its files are gone, so that the next call retries if they can't be removed.
+    fn remove_oldest(
+        &self,
+        offset: Offset,
+        lock: &mut WriterLock,
+        n_removed: &mut usize,
+    ) -> Result<Removal, LogError> {
+        while *n_removed < MAX_REMOVED_TOGETHER {
+            let Some(oldest) = self.hide(*n_removed, offset)? else {
+                return Ok(Removal::Complete);
+            };
+            let remove = || self.dir.remove_segment(SegmentFiles::whole(oldest));
+            lock.pass_on(&self.dir, self.view.segments_start(), remove)?;
+            *n_removed += 1;
+        }
+        Ok(Removal::Partial)
+    }
+
+    /// Hides segment `number` of the list from readers, if it lies wholly below `offset` and isn't
+    /// the active one. It has to be the oldest that they still see. Returns its base offset.
+    fn hide(&self, number: usize, offset: Offset) -> Result<Option<Offset>, LogError> {
+        let writer = self.group_commit.writer();
+        if let Some(rejection) = writer.permanent_rejection() {
+            return Err(rejection);
+        }
+        let segments = self.view.segments();
+        let mut oldest_first = segments.iter().skip(number);
+        let (Some(oldest), Some(second)) = (oldest_first.next(), oldest_first.next()) else {
+            return Ok(None);
+        };
+        if oldest.next() > offset {
+            return Ok(None);
+        }
+        self.view.set_segments_start(second.base);
+        Ok(Some(oldest.base))
+    }
+}

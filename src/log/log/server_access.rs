@@ -1,0 +1,58 @@
+//! The log's methods for a server, which decides a group batch by batch.
+
+use std::mem;
+use std::sync::Arc;
+
+use crate::log::base::types::LogError;
+use crate::log::log::{CommittedLog, Log};
+use crate::log::single::reading::segment_size::SegmentSize;
+use crate::log::single::writing::group::WriteGroup;
+use crate::log::single::writing::writer::{Appended, WriteBuffer};
+
+impl Log {
+    /// All records, committed or not. A standalone server has no consensus layer that would commit them.
+    pub(crate) fn appended(&self) -> CommittedLog {
+        CommittedLog::new(Arc::clone(&self.view), Arc::clone(&self.tailing_readers))
+    }
+
+    /// What each segment counts towards a size limit.
+    pub(crate) fn segment_sizes(&self) -> Vec<SegmentSize> {
+        SegmentSize::of_all(&self.view)
+    }
+
+    /// Rolls at the latest at this size, until the log is closed. It is for a log that was opened before its server's
+    /// size limit was known.
+    pub(crate) fn lower_segment_bytes(&self, max_bytes: u64) {
+        self.writer().lower_segment_bytes(max_bytes);
+    }
+
+    /// Frees the disk space that is reserved ahead of the records, and reserves no more in the active segment.
+    pub(crate) fn release_preallocation(&self) {
+        self.writer().release_preallocation();
+    }
+
+    /// Like [`Log::seal`], also while appends wait for free space. Compacting the segment may be what frees some.
+    pub(crate) fn seal_to_pack(&self) -> Result<(), LogError> {
+        let mut writer = self.writer();
+        writer.resume_without_space()?;
+        if writer.is_active_empty() { Ok(()) } else { writer.roll() }
+    }
+
+    /// Like [`Log::append_group`], for the batches that `fill` adds. They are encoded in `buffer`, so that a thousand
+    /// open logs don't keep one each.
+    pub(crate) fn append_with(
+        &self,
+        buffer: &mut WriteBuffer,
+        fill: impl FnOnce(&mut WriteGroup<'_>),
+    ) -> Vec<Result<Appended, LogError>> {
+        let mut writer = self.writer();
+        mem::swap(writer.buffer_mut(), buffer);
+        let mut group = WriteGroup::new(&mut writer);
+        fill(&mut group);
+        let results = group.finish();
+        mem::swap(writer.buffer_mut(), buffer);
+        drop(writer);
+        self.tailing_readers.wake_all();
+        results
+    }
+}
