@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use bytes::Bytes;
 
 use super::s3::S3;
-use super::store::{Condition, Object, Response, Store};
+use super::store::{BucketStore, Condition, Object, Response};
 use super::url::BucketUrl;
 use crate::log::copies::bucket::{
     Increment, Key, Manifest, PackReader, Root, StoredPack, damaged_pack,
@@ -30,7 +30,7 @@ enum Method {
 #[derive(Debug)]
 pub(crate) struct Bucket {
     pub(crate) url: String,
-    pub(super) store: Box<dyn Store>,
+    pub(super) store: Box<dyn BucketStore>,
     n_requests: [AtomicU64; 4],
     n_failures: AtomicU64,
     /// Whether `If-Match` has to be without quotes, as for Ceph. The check of conditions finds that out.
@@ -67,7 +67,7 @@ impl Bucket {
         Ok(Arc::new(Bucket::new(url.to_string(), Box::new(store))))
     }
 
-    pub(super) fn new(url: String, store: Box<dyn Store>) -> Bucket {
+    pub(super) fn new(url: String, store: Box<dyn BucketStore>) -> Bucket {
         Bucket {
             url,
             store,

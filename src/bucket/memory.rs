@@ -10,7 +10,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use super::client::Bucket;
-use super::store::{Condition, Object, Response, Store};
+use super::store::{BucketStore, Condition, Object, Response};
 use crate::locks::Mutex;
 
 /// What happens to a request.
@@ -111,7 +111,7 @@ impl MemoryBucket {
     }
 }
 
-impl Store for MemoryBucket {
+impl BucketStore for MemoryBucket {
     fn get(&self, name: String, range: Option<Range<u64>>) -> Response<'_, Option<Object>> {
         self.request(("GET", &name.clone()), move |objects, _| {
             let mut object = objects.by_name.get(&name)?.clone();

@@ -19,7 +19,7 @@ use object_store::{
 use tokio::time::{Instant, sleep};
 
 use super::patience::Patience;
-use super::store::{Condition, Object, Response, Store};
+use super::store::{BucketStore, Condition, Object, Response};
 use super::transport::Connector;
 use super::url::BucketUrl;
 
@@ -286,7 +286,7 @@ fn describe(error: &Error, secrets: &[String]) -> String {
     }
 }
 
-impl Store for S3 {
+impl BucketStore for S3 {
     fn get(&self, name: String, range: Option<Range<u64>>) -> Response<'_, Option<Object>> {
         let path = self.path(&name);
         Box::pin(async move { self.send(|| self.find(&path, range.clone())).await })

@@ -29,7 +29,7 @@ pub(crate) enum Condition {
 }
 
 /// The objects below a prefix, by their names.
-pub(crate) trait Store: Debug + Send + Sync {
+pub(crate) trait BucketStore: Debug + Send + Sync {
     /// Returns `None` if there is no such object, or if it ends before the range begins.
     fn get(&self, name: String, range: Option<Range<u64>>) -> Response<'_, Option<Object>>;
 

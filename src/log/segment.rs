@@ -36,7 +36,7 @@ use self::pack::Pack;
 use crate::log::base::format::frame;
 use crate::log::base::format::pack::PackHead;
 use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::MIN_PLAIN_BATCH_BYTES;
+use crate::log::base::format::stored_batch::MIN_UNCOMPRESSED_BATCH_BYTES;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{Access, StorageFile, read_full};
 use crate::log::base::system::threading::AtomicU64;
@@ -390,7 +390,7 @@ impl Segment {
         let Some(Range { start, end }) = self.frame_range(files, offset) else { return Ok(None) };
         let n_bytes = end - start;
         // For the last record of a stored batch, the index gives the range of the whole batch.
-        let ends_batch = n_bytes > MIN_PLAIN_BATCH_BYTES as u64
+        let ends_batch = n_bytes > MIN_UNCOMPRESSED_BATCH_BYTES as u64
             && offset > self.base
             && files.index.exact(offset.since(self.base) - 1) == Some(Position(start));
         if n_bytes > MAX_DIRECT_BYTES || ends_batch {

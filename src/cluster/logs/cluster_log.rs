@@ -55,8 +55,8 @@ impl ClusterLog {
         self.frontend.member.consensus.leader() == Some(self.frontend.member.id())
     }
 
-    /// Replaces the way in which the disk is monitored, from the next measurement on. While it is nearly full, this node
-    /// rejects records and transfers its leadership.
+    /// Replaces the way in which the disk is monitored, from the next measurement on. While it is nearly full, this
+    /// node rejects records and transfers its leadership.
     ///
     /// # Errors
     /// None.
@@ -66,7 +66,8 @@ impl ClusterLog {
     }
 
     /// Starts to remove the old segments of all logs whenever this node is the leader; the removal is replicated.
-    /// `retention` is for logs without settings of their own. The cluster's status warns if nodes have different limits.
+    /// `retention` is for logs without settings of their own. The cluster's status warns if nodes have different
+    /// limits.
     ///
     /// # Errors
     /// The system can't start a thread.
@@ -238,7 +239,7 @@ impl LocalCopy for ClusterLog {
         // A damaged stored batch or a lost part of a file has thousands of records, which would take a call each.
         let catalog = member.consensus.replica().catalog();
         let is_part_lost = matches!(error, ServiceError::Corrupt(found) if found.reason.is_loss());
-        if (catalog.has_compressed_batches || catalog.has_plain_batches || is_part_lost)
+        if (catalog.has_compressed_batches || catalog.has_uncompressed_batches || is_part_lost)
             && let Some((packs, outcomes)) = &own
             && let Some(chunk) =
                 peer_copy::scan_from_peer(member, self.log.id, rest, (packs, outcomes), limits)

@@ -272,7 +272,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::SetEviction(..)
         | Change::DeleteRecords(..)
         | Change::MarkCompressedBatches
-        | Change::MarkPlainBatches
+        | Change::MarkUncompressedBatches
         | Change::MarkSmallBatches
         | Change::SetBaselines(_)
         | Change::ForgetAborts(..) => return None,

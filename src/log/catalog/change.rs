@@ -80,8 +80,8 @@ pub(crate) enum Change {
     /// Notes that logs may have compressed stored batches from now on, so that an older version doesn't open them.
     MarkCompressedBatches,
     /// The same for stored batches without compression, which need a newer version.
-    MarkPlainBatches,
-    /// Notes that logs may have plain batches of less than 64 KiB. It also sets the mark for larger ones.
+    MarkUncompressedBatches,
+    /// Notes that logs may have uncompressed batches of less than 64 KiB. It also sets the mark for larger ones.
     MarkSmallBatches,
     /// Replaces the baselines of all logs. Packs have counts from the first such change on.
     SetBaselines(Baselines),
@@ -147,7 +147,7 @@ pub(crate) enum Edit {
     SetEviction(LogName, Eviction),
     DeleteRecords(LogName, Offset),
     MarkCompressedBatches,
-    MarkPlainBatches,
+    MarkUncompressedBatches,
     MarkSmallBatches,
     SetBaselines(Baselines),
 }
@@ -173,7 +173,7 @@ impl Edit {
             | Edit::SetGroup(..)
             | Edit::SetTransaction(..)
             | Edit::MarkCompressedBatches
-            | Edit::MarkPlainBatches
+            | Edit::MarkUncompressedBatches
             | Edit::MarkSmallBatches
             | Edit::SetBaselines(_)
             | Edit::SetBucket(_) => None,
@@ -230,7 +230,7 @@ impl Change {
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
             | Change::MarkCompressedBatches
-            | Change::MarkPlainBatches
+            | Change::MarkUncompressedBatches
             | Change::MarkSmallBatches
             | Change::SetBaselines(_)
             | Change::DeleteRecords(..)

@@ -110,7 +110,7 @@ impl Checkpoint {
             message.number(15, self.catalog.has_compressed_batches.into());
             codec::write_baselines(message, 16, &self.catalog);
             codec::write_staged(message, 17, &self.catalog);
-            message.number(18, self.catalog.has_plain_batches.into());
+            message.number(18, self.catalog.has_uncompressed_batches.into());
             message.number(19, self.catalog.has_small_batches.into());
         })
     }
@@ -172,7 +172,7 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             catalog.has_compressed_batches = message.flag(15)?;
             catalog.baselines = message.message(16, Baselines::read)?;
             let mut catalog = codec::read_staged(message, 17, catalog)?;
-            catalog.has_plain_batches = message.flag(18)?;
+            catalog.has_uncompressed_batches = message.flag(18)?;
             catalog.has_small_batches = message.flag(19)?;
             Arc::new(catalog)
         },

@@ -66,9 +66,9 @@ const BASELINES_FIELD: u8 = 13;
 const STAGED_FIELD: u8 = 14;
 
 /// The field that says whether any log may have stored batches without compression.
-const HAS_PLAIN_BATCHES_FIELD: u8 = 15;
+const HAS_UNCOMPRESSED_BATCHES_FIELD: u8 = 15;
 
-/// The field that says whether any log may have plain batches of less than 64 KiB.
+/// The field that says whether any log may have uncompressed batches of less than 64 KiB.
 const HAS_SMALL_BATCHES_FIELD: u8 = 16;
 
 /// The field with the catalog's transactional ids.
@@ -114,7 +114,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.number(HAS_BATCHES_FIELD, catalog.has_compressed_batches.into());
         write_baselines(message, BASELINES_FIELD, catalog);
         write_staged(message, STAGED_FIELD, catalog);
-        message.number(HAS_PLAIN_BATCHES_FIELD, catalog.has_plain_batches.into());
+        message.number(HAS_UNCOMPRESSED_BATCHES_FIELD, catalog.has_uncompressed_batches.into());
         message.number(HAS_SMALL_BATCHES_FIELD, catalog.has_small_batches.into());
     })
 }
@@ -328,7 +328,7 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         catalog.has_compressed_batches = message.flag(HAS_BATCHES_FIELD)?;
         catalog.baselines = message.message(BASELINES_FIELD, Baselines::read)?;
         let mut catalog = read_staged(message, STAGED_FIELD, catalog)?;
-        catalog.has_plain_batches = message.flag(HAS_PLAIN_BATCHES_FIELD)?;
+        catalog.has_uncompressed_batches = message.flag(HAS_UNCOMPRESSED_BATCHES_FIELD)?;
         catalog.has_small_batches = message.flag(HAS_SMALL_BATCHES_FIELD)?;
         Ok(catalog)
     })

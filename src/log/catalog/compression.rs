@@ -101,8 +101,8 @@ impl Catalog {
     pub(crate) const fn is_marked_for(&self, kind: BatchKind) -> bool {
         match kind {
             BatchKind::Compressed => self.has_compressed_batches,
-            BatchKind::LargePlain => self.has_plain_batches,
-            BatchKind::SmallPlain => self.has_small_batches,
+            BatchKind::LargeUncompressed => self.has_uncompressed_batches,
+            BatchKind::SmallUncompressed => self.has_small_batches,
         }
     }
 

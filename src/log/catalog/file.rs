@@ -63,7 +63,7 @@ struct Seen {
 }
 
 /// A change in progress. Dropping it shows `version` to lookups, and releases the locks.
-pub(in crate::log) struct Transaction<'a> {
+pub(in crate::log) struct LockedCatalog<'a> {
     file: &'a CatalogFile,
     version: Option<Version>,
     _lock: DirLock,
@@ -297,7 +297,7 @@ impl CatalogFile {
     }
 
     /// Takes the lock, and reads the catalog.
-    pub(in crate::log) fn begin(&self) -> Result<Transaction<'_>, LogError> {
+    pub(in crate::log) fn begin(&self) -> Result<LockedCatalog<'_>, LogError> {
         let changing = self.changing.lock();
         if !self.folder.exists()? {
             self.folder.create(&self.folder.dir)?;
@@ -306,7 +306,7 @@ impl CatalogFile {
         let mut seen = self.seen.lock();
         let version = self.refresh(&mut seen)?;
         seen.is_frozen = true;
-        Ok(Transaction { file: self, version, _lock: lock, _changing: changing })
+        Ok(LockedCatalog { file: self, version, _lock: lock, _changing: changing })
     }
 
     fn lock(&self) -> Result<DirLock, LogError> {
@@ -333,7 +333,7 @@ fn apply_all(catalog: &mut Catalog, changes: &[Change]) -> (Vec<Changed>, Vec<Ed
     (changes.iter().map(apply).collect(), edits)
 }
 
-impl Transaction<'_> {
+impl LockedCatalog<'_> {
     pub(in crate::log) fn catalog(&self) -> Catalog {
         self.version.as_ref().map(|version| Catalog::clone(&version.catalog)).unwrap_or_default()
     }
@@ -380,7 +380,7 @@ impl Transaction<'_> {
     }
 }
 
-impl Drop for Transaction<'_> {
+impl Drop for LockedCatalog<'_> {
     fn drop(&mut self) {
         let mut seen = self.file.seen.lock();
         seen.is_frozen = false;

@@ -72,9 +72,9 @@ impl StoredFeature {
         is_used: |catalog| catalog.has_compressed_batches,
         obstacle: "compressed batches are stored as their producers have sent them",
     };
-    pub(crate) const PLAIN_BATCHES: StoredFeature = StoredFeature {
+    pub(crate) const UNCOMPRESSED_BATCHES: StoredFeature = StoredFeature {
         since: Release::V0_1_6,
-        is_used: |catalog| catalog.has_plain_batches,
+        is_used: |catalog| catalog.has_uncompressed_batches,
         obstacle: "large uncompressed batches are stored as their producers have sent them",
     };
     pub(crate) const SMALL_BATCHES: StoredFeature = StoredFeature {
@@ -108,7 +108,7 @@ impl StoredFeature {
         StoredFeature::EXACT_LOG_START,
         StoredFeature::FOREIGN_CURSORS,
         StoredFeature::STORED_BATCHES,
-        StoredFeature::PLAIN_BATCHES,
+        StoredFeature::UNCOMPRESSED_BATCHES,
         StoredFeature::SMALL_BATCHES,
         StoredFeature::COUNTS,
         StoredFeature::CONSUMER_PROTOCOL,

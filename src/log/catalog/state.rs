@@ -59,8 +59,9 @@ pub struct Catalog {
     /// Whether any log may have compressed stored batches. It is durable before the first one is written.
     pub(crate) has_compressed_batches: bool,
     /// The same for stored batches without compression.
-    pub(crate) has_plain_batches: bool,
-    /// Whether any log may have plain batches of less than 64 KiB. If this is set, so is `has_plain_batches`.
+    pub(crate) has_uncompressed_batches: bool,
+    /// Whether any log may have uncompressed batches of less than 64 KiB. If this is set, so is
+    /// `has_uncompressed_batches`.
     pub(crate) has_small_batches: bool,
     /// Set once packs may have counts, and never unset.
     pub(crate) baselines: Option<Baselines>,
@@ -104,7 +105,7 @@ impl Catalog {
             has_deleted_records: false,
             had_foreign_cursors: false,
             has_compressed_batches: false,
-            has_plain_batches: false,
+            has_uncompressed_batches: false,
             has_small_batches: false,
             baselines: None,
             had_staged_logs: false,
@@ -223,7 +224,8 @@ impl Catalog {
         self.deleted.remove_mut(&id);
     }
 
-    /// Adds a log. Like the other `put` and `remove` methods it applies no rule, since a cluster's leader has done that.
+    /// Adds a log. Like the other `put` and `remove` methods it applies no rule, since a cluster's leader has done
+    /// that.
     pub(in crate::log) fn put_log(&mut self, name: LogName, id: LogId, settings: LogSettings) {
         self.put_entry(LogEntry::new(name, id, settings));
     }
@@ -351,9 +353,9 @@ impl Catalog {
             Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
             Edit::MarkCompressedBatches => self.has_compressed_batches = true,
-            Edit::MarkPlainBatches => self.has_plain_batches = true,
+            Edit::MarkUncompressedBatches => self.has_uncompressed_batches = true,
             Edit::MarkSmallBatches => {
-                self.has_plain_batches = true;
+                self.has_uncompressed_batches = true;
                 self.has_small_batches = true;
             }
             Edit::SetBaselines(baselines) => self.baselines = Some(baselines),

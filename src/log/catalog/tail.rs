@@ -25,7 +25,7 @@ const TRANSACTION_FIELD: u8 = 15;
 const BASELINES_FIELD: u8 = 16;
 const STAGE_FIELD: u8 = 17;
 const PUBLISH_FIELD: u8 = 18;
-const PLAIN_BATCHES_FIELD: u8 = 19;
+const UNCOMPRESSED_BATCHES_FIELD: u8 = 19;
 const SMALL_BATCHES_FIELD: u8 = 20;
 
 /// The fields of the edits that `topics restore --replace` makes.
@@ -58,7 +58,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
         Edit::MarkCompressedBatches => message.number(6, 1),
-        Edit::MarkPlainBatches => message.number(PLAIN_BATCHES_FIELD, 1),
+        Edit::MarkUncompressedBatches => message.number(UNCOMPRESSED_BATCHES_FIELD, 1),
         Edit::MarkSmallBatches => message.number(SMALL_BATCHES_FIELD, 1),
         Edit::Stage(log) => message.message(STAGE_FIELD, |it| codec::write_log(it, log)),
         Edit::Publish(log) => message.message(PUBLISH_FIELD, |it| codec::write_log(it, log)),
@@ -101,8 +101,8 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     if let Some(log) = message.message(PUBLISH_FIELD, codec::read_log)? {
         return Ok(Edit::Publish(Box::new(log)));
     }
-    if message.flag(PLAIN_BATCHES_FIELD)? {
-        return Ok(Edit::MarkPlainBatches);
+    if message.flag(UNCOMPRESSED_BATCHES_FIELD)? {
+        return Ok(Edit::MarkUncompressedBatches);
     }
     if message.flag(SMALL_BATCHES_FIELD)? {
         return Ok(Edit::MarkSmallBatches);

@@ -28,8 +28,8 @@ pub struct Report {
     pub segments: u64,
     /// Number of intact records, including tombstones.
     pub records: u64,
-    /// Bytes of their frames. Compressed records count with the frames to which they expand, and a plain batch with its
-    /// one frame.
+    /// Bytes of their frames. Compressed records count with the frames to which they expand, and an uncompressed batch
+    /// with its one frame.
     pub store_bytes: u64,
     /// The first offset still kept.
     pub lowest_offset: Offset,

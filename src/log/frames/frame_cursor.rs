@@ -1,7 +1,8 @@
 //! Reads a store record by record.
 //!
 //! A stored batch is expanded when the first of its records is asked for. The cursor's position stays at the batch's
-//! frame until its last record has been read. A reader's cursor doesn't expand a plain batch, but reads it `in_place`.
+//! frame until its last record has been read. A reader's cursor doesn't expand an uncompressed batch, but reads it
+//! `in_place`.
 //!
 //! Invariant: a stored batch has to begin at the expected offset. Only [`FrameCursor::advance_towards`] leads into the
 //! middle of one.
@@ -16,8 +17,8 @@ use std::sync::Arc;
 use super::expansion_cache::{Key, Slices};
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
-use super::plain_batch::PlainBatch;
 use super::slice::Slice;
+use super::uncompressed_batch::UncompressedBatch;
 use super::window::SCAN_BLOCK_BYTES;
 use crate::log::base::format::frame::{self, MAX_TOMBSTONE_BYTES, PREFIX_BYTES};
 use crate::log::base::format::pack::split_frame;
@@ -45,9 +46,10 @@ pub(in crate::log) struct FrameCursor {
     /// The last stored batch that the cursor has entered.
     batch: Option<Box<EnteredBatch>>,
     /// The log under which decompressed frames are cached. `None` for recovery, `verify` and packing, which would only
-    /// displace what readers need, and which verify each frame whole. Copies use the cache, because they read in chunks.
+    /// displace what readers need, and which verify each frame whole. Copies use the cache, because they read in
+    /// chunks.
     pub(in crate::log) cached_as: Option<Arc<LogDir>>,
-    /// Whether a plain batch is read in place only if all of it is intact.
+    /// Whether an uncompressed batch is read in place only if all of it is intact.
     demands_whole_batches: bool,
 }
 
@@ -61,7 +63,7 @@ struct EnteredBatch {
     /// The record of the batch that was asked for last.
     record: Option<ExpandedRecord>,
     /// Set if the batch is read in place, which needs neither of the two fields above.
-    plain: Option<PlainBatch>,
+    plain: Option<UncompressedBatch>,
 }
 
 impl EnteredBatch {
@@ -210,8 +212,8 @@ impl FrameCursor {
         (n_bytes > MAX_TOMBSTONE_BYTES || frame::has_value(held)).then_some(held)
     }
 
-    /// [`FrameCursor::next`] for a caller that may know the length of the frame. The buffer holds the frame then, and it
-    /// isn't a stored batch.
+    /// [`FrameCursor::next`] for a caller that may know the length of the frame. The buffer holds the frame then, and
+    /// it isn't a stored batch.
     #[inline(always)]
     pub(in crate::log) fn next_of_len(
         &mut self,
@@ -310,7 +312,8 @@ impl FrameCursor {
         Ok(self.batch.as_ref().ok_or(NOT_IN_MEMORY)?.frame_in(&self.reader)?)
     }
 
-    /// Moves past the next record. In a stored batch, it moves past all records before `offset`, without expanding them.
+    /// Moves past the next record. In a stored batch, it moves past all records before `offset`, without expanding
+    /// them.
     pub(in crate::log) fn advance_towards(
         &mut self,
         offset: Offset,
@@ -341,7 +344,7 @@ impl FrameCursor {
     /// Reads the next frame into the buffer, and enters it if it is a stored batch.
     #[inline(always)]
     fn read_frame(&mut self, end: u64) -> Result<NextFrame, FrameError> {
-        if self.current_batch().is_some() || self.enter_plain_batch(end) {
+        if self.current_batch().is_some() || self.enter_uncompressed_batch(end) {
             return Ok(NextFrame::Batch);
         }
         let n_bytes = self.reader.read_frame(self.position, end, self.expected)?;

@@ -281,7 +281,7 @@ impl FrameReader {
         Ok(Cow::Owned(bytes))
     }
 
-    /// Like [`FrameReader::view`], for a section of a plain batch.
+    /// Like [`FrameReader::view`], for a section of an uncompressed batch.
     pub(in crate::log) fn view_section(
         &mut self,
         position: u64,

@@ -31,8 +31,8 @@ pub(in crate::log) struct Window {
     /// The part of the buffer that holds the window.
     held: Range<usize>,
     pub(in crate::log) block_bytes: usize,
-    /// Whether the reader takes whole frames, which read-ahead can verify for it. Within a plain batch, the search for
-    /// them would be in vain, and take longer than reading the block.
+    /// Whether the reader takes whole frames, which read-ahead can verify for it. Within an uncompressed batch, the
+    /// search for them would be in vain, and take longer than reading the block.
     pub(in crate::log) takes_frames: bool,
     /// Consecutive blocks that were read.
     n_in_a_row: u32,

@@ -13,7 +13,9 @@ impl Catalog {
     pub(crate) fn pack_layout(&self, log: &LogEntry) -> PackLayout {
         let has_codec = |log: &LogEntry| log.definition.codec().is_some();
         PackLayout {
-            has_counts: self.baselines.is_some() || self.had_staged_logs || self.has_plain_batches,
+            has_counts: self.baselines.is_some()
+                || self.had_staged_logs
+                || self.has_uncompressed_batches,
             has_large_blocks: has_codec(log) || self.first_partition_of(log).is_some_and(has_codec),
         }
     }

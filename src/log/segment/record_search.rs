@@ -7,7 +7,7 @@ use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_reader::FrameReader;
-use crate::log::frames::plain_batch::PlainBatch;
+use crate::log::frames::uncompressed_batch::UncompressedBatch;
 use crate::log::index::Index;
 use crate::log::segment::open_files::OpenFiles;
 
@@ -74,13 +74,14 @@ impl Segment {
         let mut n_back = 0;
         while n_back <= relative {
             for at in self.known_positions(&files.index, relative - n_back).into_iter().flatten() {
-                if let Some(mut plain) = PlainBatch::read(&mut reader, at.position.0, extent.end)
+                if let Some(mut plain) =
+                    UncompressedBatch::read(&mut reader, at.position.0, extent.end)
                     && (plain.batch().offset..plain.batch().end()).contains(&at.offset)
                 {
                     // A cursor would read a whole block, where a single read needs only this section. If the section is
                     // damaged, the cursor reports that.
                     let _ = plain.load(&mut reader, at.offset);
-                    return Ok(FrameCursor::at_plain_batch(reader, self.base, plain));
+                    return Ok(FrameCursor::at_uncompressed_batch(reader, self.base, plain));
                 }
                 match reader.frame_holding(at.position.0, extent.end, at.offset) {
                     Ok(frame) => {

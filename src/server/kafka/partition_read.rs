@@ -26,7 +26,7 @@ pub(super) struct PartitionRead {
 /// Which stored batches a consumer can take as they are.
 #[derive(Clone, Copy)]
 pub(super) struct StoredBatchRule {
-    /// `None` for plain batches.
+    /// `None` for uncompressed batches.
     pub(super) codec: Option<BatchCodec>,
     /// The most bytes of a batch before compression.
     pub(super) max_bytes: usize,

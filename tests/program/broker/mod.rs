@@ -33,7 +33,7 @@
 //! - `compressed_fetches`: who gets which codec, and which of the producers' batches are sent again
 //! - `stored_batches`, `stored_fetches`: a batch that is stored as it came gives every reader the same records
 //! - `copied_batches`: backups, restores and snapshots keep compressed batches whole
-//! - `plain_batches`: the same for large batches without compression; their damage, and the size of their copies
+//! - `uncompressed_batches`: the same for large batches without compression; their damage, and the size of their copies
 //! - `sizes`: requests above the limit of the server, and records above that of their topic
 //! - `batches`: record batches with each codec, and damaged ones
 //!
@@ -62,7 +62,6 @@ mod leaders;
 mod logins;
 mod operations;
 mod patterns;
-mod plain_batches;
 mod producer_codecs;
 mod replicated_transactions;
 mod requests;
@@ -80,6 +79,7 @@ pub(crate) mod support;
 mod times;
 mod transaction_kills;
 mod transactions;
+mod uncompressed_batches;
 mod unsupported;
 mod upgrades;
 mod wire;

@@ -1,5 +1,5 @@
-//! `--compatible-with`, and what operators are told about a rollback. `tests/harness/rollback` rolls back to the previous
-//! release itself.
+//! `--compatible-with`, and what operators are told about a rollback. `tests/harness/rollback` rolls back to the
+//! previous release itself.
 
 use std::process::Command;
 
@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::broker::support::{
-    Broker, TOPIC, block_on, large_plain_batch, small_plain_batch, until,
+    Broker, TOPIC, block_on, large_uncompressed_batch, small_uncompressed_batch, until,
 };
 use crate::kafka::{Batch, Connection, Record};
 use crate::servers::{Servers, proglog, program};
@@ -26,13 +26,13 @@ fn ten_records() -> Vec<u8> {
 /// Sends a batch that version 0.1.5 can't read once it is stored as it came.
 fn send_large_batch(servers: &Servers, leader: usize) {
     let mut producer = Connection::to(&servers.kafka[leader]);
-    producer.produce(TOPIC, &large_plain_batch().encode()).expect("stored");
+    producer.produce(TOPIC, &large_uncompressed_batch().encode()).expect("stored");
 }
 
 /// Sends a batch that version 0.1.6 can't read once it is stored as it came.
 fn send_small_batch(servers: &Servers, leader: usize) {
     let mut producer = Connection::to(&servers.kafka[leader]);
-    producer.produce(TOPIC, &small_plain_batch().encode()).expect("stored");
+    producer.produce(TOPIC, &small_uncompressed_batch().encode()).expect("stored");
 }
 
 fn restart_without_flag(servers: &mut Servers, number: usize) {

@@ -57,12 +57,12 @@ fn poll<T>(
 }
 
 /// A batch without compression that is large enough to be stored as it came.
-pub(crate) fn large_plain_batch() -> Batch {
+pub(crate) fn large_uncompressed_batch() -> Batch {
     Batch::of(&vec![Record { timestamp: 1, ..Record::of(&[b'v'; 4000]) }; 20])
 }
 
-/// Like [`large_plain_batch`], with the size of Java's default batches.
-pub(crate) fn small_plain_batch() -> Batch {
+/// Like [`large_uncompressed_batch`], with the size of Java's default batches.
+pub(crate) fn small_uncompressed_batch() -> Batch {
     Batch::of(&vec![Record { timestamp: 1, ..Record::of(&[b'v'; 800]) }; 20])
 }
 

@@ -5,8 +5,8 @@
 //!
 //! - `standalone` was stopped, so its logs have their bounds. `backup` is its backup.
 //! - `evicted` is the same server after it has left its records to `bucket`, which holds the objects of its prefix.
-//! - `cluster` has one more plain batch. Node b has repaired the first segment of `orders` from a peer, so that is a pack.
-//!   Node c was killed, so it has to replay its WAL.
+//! - `cluster` has one more uncompressed batch. Node b has repaired the first segment of `orders` from a peer, so that
+//!   is a pack. Node c was killed, so it has to replay its WAL.
 //!
 //! The ballast files, which are only zeros, are left out.
 
@@ -19,7 +19,7 @@ use super::format_7::{assert_continues, assert_shows};
 const RESPONSES: &str = "0.1.6/standalone.json";
 
 #[test]
-fn plain_batches_and_waiting_records_open_whole_and_continue() {
+fn uncompressed_batches_and_waiting_records_open_whole_and_continue() {
     let dir = copy_of("0.1.6/standalone");
     assert_eq!(verify(dir.path()), Some(0));
     let server = serve(dir.path(), "--compatible-with 0.1.5");
@@ -52,7 +52,7 @@ fn a_backup_is_restored_whole() {
 }
 
 #[test]
-fn a_repaired_node_and_a_wal_with_plain_batches_open_whole() {
+fn a_repaired_node_and_a_wal_with_uncompressed_batches_open_whole() {
     assert_cluster_opens("0.1.6");
 }
 

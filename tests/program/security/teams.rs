@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use crate::broker::support::{Guarded, block_on, small_plain_batch, until};
+use crate::broker::support::{Guarded, block_on, small_uncompressed_batch, until};
 use crate::kafka::{Commit, Connection, Member, code};
 use crate::servers::{Servers, proglog};
 
@@ -84,7 +84,8 @@ fn the_directory_of_a_node_soon_shows_that_a_newer_feature_has_ended_the_rollbac
     until("the rollback ends", || {
         for address in &server.servers.kafka {
             // Only the leader takes the batch.
-            let _ = server.login_at(address, "root").produce("t", &small_plain_batch().encode());
+            let _ =
+                server.login_at(address, "root").produce("t", &small_uncompressed_batch().encode());
         }
         run(&server, "root", "cluster status").ok().filter(|said| said.contains("isn't possible"))
     });

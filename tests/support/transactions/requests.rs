@@ -11,8 +11,8 @@ pub(crate) const GROUP: &str = "workers";
 const TIMEOUT_MS: i32 = 30_000;
 const MAX_FETCH_BYTES: i32 = 16 << 10;
 
-/// The size from which a server stores a plain batch as it came.
-const PLAIN_BATCH_BYTES: usize = 64 << 10;
+/// The size from which a server stores an uncompressed batch as it came.
+const UNCOMPRESSED_BATCH_BYTES: usize = 64 << 10;
 
 pub(crate) fn input_of(worker: usize) -> String {
     format!("input{worker}")
@@ -46,7 +46,7 @@ pub(super) fn api_versions() -> Request<()> {
 
 /// Creates a topic with small segments, unless it exists.
 pub(super) fn create_topic(topic: &str, plan: Plan) -> Request<()> {
-    let has_large_batches = topic == Output::Results.topic() && plan.has_plain_batches();
+    let has_large_batches = topic == Output::Results.topic() && plan.has_uncompressed_batches();
     let limit = match topic == Output::Totals.topic() {
         true => vec![("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1000")],
         false => vec![("retention.bytes", if has_large_batches { "262144" } else { "65536" })],
@@ -95,7 +95,8 @@ fn storable(records: &[Record]) -> Batch {
 
 /// Like [`storable`], without compression.
 fn storable_plain(records: &[Record]) -> Batch {
-    let padding = ("padding".to_owned(), Some(vec![b'.'; PLAIN_BATCH_BYTES / records.len()]));
+    let padding =
+        ("padding".to_owned(), Some(vec![b'.'; UNCOMPRESSED_BATCH_BYTES / records.len()]));
     let padded =
         |it: &Record| Record { timestamp: 1, headers: vec![padding.clone()], ..it.clone() };
     Batch::of(&Vec::from_iter(records.iter().map(padded)))
@@ -135,7 +136,7 @@ pub(super) struct Session {
     pub(super) offset: u64,
 }
 
-/// Like [`fetch`], with room for a whole plain batch. The response has the id of the session, and leaves out a
+/// Like [`fetch`], with room for a whole uncompressed batch. The response has the id of the session, and leaves out a
 /// partition that has no news.
 pub(super) fn fetch_in(
     session: Session,
@@ -143,7 +144,7 @@ pub(super) fn fetch_in(
     offset: u64,
     is_read_committed: bool,
 ) -> Request<(i32, Option<Fetched>)> {
-    let max_bytes = 2 * PLAIN_BATCH_BYTES as i32;
+    let max_bytes = 2 * UNCOMPRESSED_BATCH_BYTES as i32;
     let limits = Fields::default().i32(-1).i32(0).i32(1).i32(max_bytes);
     let head = limits.i8(is_read_committed.into()).i32(session.id).i32(session.epoch);
     let wanted = if session.epoch > 0 && session.offset == offset {
@@ -253,7 +254,7 @@ impl Producer {
         plan: Plan,
     ) -> Request<u64> {
         let producer = (self.epoch.0, self.epoch.1, self.sequences[output as usize]);
-        let stays_plain = output == Output::Results && plan.has_plain_batches();
+        let stays_plain = output == Output::Results && plan.has_uncompressed_batches();
         let batch = match producer.2 {
             sequence if stays_plain && sequence % 24 == 2 => storable_plain(records),
             sequence if !stays_plain && sequence % 3 == 1 => storable(records),

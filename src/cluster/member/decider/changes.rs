@@ -54,7 +54,7 @@ impl Decider {
             Change::MarkCompressedBatches if !self.may_store_batches() => {
                 return Err(LogError::UpgradeNeeded);
             }
-            Change::MarkPlainBatches if !self.may_store_plain_batches() => {
+            Change::MarkUncompressedBatches if !self.may_store_uncompressed_batches() => {
                 return Err(LogError::UpgradeNeeded);
             }
             Change::MarkSmallBatches if !self.may_store_small_batches() => {

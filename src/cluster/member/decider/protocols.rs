@@ -63,14 +63,14 @@ impl Decider {
     }
 
     /// Whether logs may get stored batches without compression, at which a node of protocol 9 would stop.
-    pub(super) fn may_store_plain_batches(&mut self) -> bool {
+    pub(super) fn may_store_uncompressed_batches(&mut self) -> bool {
         self.do_all_speak(
-            protocol_of(StoredFeature::PLAIN_BATCHES.since),
+            protocol_of(StoredFeature::UNCOMPRESSED_BATCHES.since),
             "large uncompressed batches are stored record by record",
         )
     }
 
-    /// Whether logs may get plain batches of less than 64 KiB, at which a node of protocol 10 would stop.
+    /// Whether logs may get uncompressed batches of less than 64 KiB, at which a node of protocol 10 would stop.
     pub(super) fn may_store_small_batches(&mut self) -> bool {
         self.do_all_speak(
             protocol_of(StoredFeature::SMALL_BATCHES.since),

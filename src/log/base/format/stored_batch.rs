@@ -3,8 +3,8 @@
 //!
 //! The frame *expands* to exactly the frames that its records would have had one by one. Readers get those.
 //!
-//! A *plain batch* is a stored batch without a codec, so its "compressed" records are the plain ones. Its frame lists
-//! `sections`, with which a reader needs only a part of it.
+//! A *uncompressed batch* is a stored batch without a codec, so its "compressed" records are the plain ones. Its frame
+//! lists `sections`, with which a reader needs only a part of it.
 //!
 //! Invariants
 //! - Nothing is decompressed before the checksum of the frame was verified.
@@ -14,10 +14,10 @@
 mod expansion;
 mod kafka_records;
 pub(in crate::log) mod outline;
-pub(in crate::log) mod plain_records;
 pub(in crate::log) mod record_check;
 pub(in crate::log) mod sections;
 mod storable_records;
+pub(in crate::log) mod uncompressed_records;
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -49,12 +49,12 @@ const MAX_OVERHEAD_BYTES: usize = 192;
 /// A smaller batch gains nothing, and a larger one would make a single read slow and a flipped bit expensive.
 const PLAIN_BYTES: Range<usize> = 512..(1 << 20) + 1;
 
-/// The fewest bytes of records for which a server writes a plain batch, and a reader reads one in place. It is half of
-/// Java's default batch, since each batch costs a reader some work of its own. The format allows smaller ones, so this
-/// can change without a new mark. `benches/kafka --batch-bytes` shows what a size gains and costs.
-pub(crate) const MIN_PLAIN_BATCH_BYTES: usize = 8 << 10;
+/// The fewest bytes of records for which a server writes an uncompressed batch, and a reader reads one in place. It is
+/// half of Java's default batch, since each batch costs a reader some work of its own. The format allows smaller ones,
+/// so this can change without a new mark. `benches/kafka --batch-bytes` shows what a size gains and costs.
+pub(crate) const MIN_UNCOMPRESSED_BATCH_BYTES: usize = 8 << 10;
 
-/// The fewest bytes of records in a plain batch that version 0.1.6 can read.
+/// The fewest bytes of records in an uncompressed batch that version 0.1.6 can read.
 const MIN_LARGE_BATCH_BYTES: usize = 64 << 10;
 
 /// About how much longer a record's frame is than its encoding in Kafka's batch.
@@ -80,21 +80,25 @@ pub(in crate::log) const MAX_EXPANDED_BYTES: u64 = 4 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BatchKind {
     Compressed,
-    LargePlain,
-    SmallPlain,
+    LargeUncompressed,
+    SmallUncompressed,
 }
 
 impl BatchKind {
-    /// The kind of a plain batch whose records take `n_bytes`.
-    pub(crate) const fn of_plain(n_bytes: usize) -> BatchKind {
-        if n_bytes < MIN_LARGE_BATCH_BYTES { BatchKind::SmallPlain } else { BatchKind::LargePlain }
+    /// The kind of an uncompressed batch whose records take `n_bytes`.
+    pub(crate) const fn of_uncompressed(n_bytes: usize) -> BatchKind {
+        if n_bytes < MIN_LARGE_BATCH_BYTES {
+            BatchKind::SmallUncompressed
+        } else {
+            BatchKind::LargeUncompressed
+        }
     }
 }
 
 /// What a producer's compressed records hold. It is known without decompressing them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchSummary {
-    /// `None` for a plain batch.
+    /// `None` for an uncompressed batch.
     pub(crate) codec: Option<BatchCodec>,
     pub(crate) n_records: u64,
     /// The Unix time in milliseconds to which those of the records are relative.
@@ -111,7 +115,7 @@ impl BatchSummary {
     pub(crate) const fn kind(&self) -> BatchKind {
         match self.codec {
             Some(_) => BatchKind::Compressed,
-            None => BatchKind::of_plain(self.plain_bytes),
+            None => BatchKind::of_uncompressed(self.plain_bytes),
         }
     }
 

@@ -47,7 +47,8 @@ impl Catalog {
         self.evicts().then(|| self.eviction(name).start)
     }
 
-    /// The catalog of a backup: the logs with their settings, cursors, numbers and baselines, and the transactional ids.
+    /// The catalog of a backup: the logs with their settings, cursors, numbers and baselines, and the transactional
+    /// ids.
     pub(crate) fn for_backup(&self) -> Catalog {
         let without_eviction = |log: &LogEntry| {
             let mut log = log.clone();
@@ -58,9 +59,9 @@ impl Catalog {
         Catalog { baselines: self.baselines_for_copies(), ..catalog }
     }
 
-    /// The baselines that a copy takes over, which make its packs have counts. Copies of plain batches need counts at
-    /// once, but a server stores its baselines only at its next check of retention.
+    /// The baselines that a copy takes over, which make its packs have counts. Copies of uncompressed batches need
+    /// counts at once, but a server stores its baselines only at its next check of retention.
     pub(crate) fn baselines_for_copies(&self) -> Option<Baselines> {
-        self.baselines.clone().or_else(|| self.has_plain_batches.then(Baselines::default))
+        self.baselines.clone().or_else(|| self.has_uncompressed_batches.then(Baselines::default))
     }
 }

@@ -20,7 +20,8 @@ impl Catalog {
     }
 
     /// Checks a change against the rules, and returns its results without applying them. This is the one place that
-    /// turns a change into results. A standalone server encodes them in the tail of its catalog, and a leader in a round.
+    /// turns a change into results. A standalone server encodes them in the tail of its catalog, and a leader in a
+    /// round.
     pub(crate) fn edits_of(&self, change: &Change) -> Result<Vec<Edit>, CatalogError> {
         change.validate()?;
         let edit = match change {
@@ -74,7 +75,7 @@ impl Catalog {
                 Edit::Number(name.clone(), NumberEdit::Forget(saved.clone()))
             }
             Change::MarkCompressedBatches => Edit::MarkCompressedBatches,
-            Change::MarkPlainBatches => Edit::MarkPlainBatches,
+            Change::MarkUncompressedBatches => Edit::MarkUncompressedBatches,
             Change::MarkSmallBatches => Edit::MarkSmallBatches,
             Change::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),

@@ -1,4 +1,5 @@
-//! Lets a reader's cursor take the records of a plain batch where they are, without reading or expanding all of it.
+//! Lets a reader's cursor take the records of an uncompressed batch where they are, without reading or expanding all of
+//! it.
 //!
 //! Recovery, `verify` and `repair` accept or reject a frame as a whole, and so do copies.
 
@@ -9,14 +10,14 @@ use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{Offset, Position};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_reader::FrameReader;
-use crate::log::frames::plain_batch::PlainBatch;
+use crate::log::frames::uncompressed_batch::UncompressedBatch;
 
 impl FrameCursor {
-    /// A cursor at the start of a plain batch, which takes over the reader of its outline.
-    pub(in crate::log) fn at_plain_batch(
+    /// A cursor at the start of an uncompressed batch, which takes over the reader of its outline.
+    pub(in crate::log) fn at_uncompressed_batch(
         reader: FrameReader,
         base: Offset,
-        plain: PlainBatch,
+        plain: UncompressedBatch,
     ) -> FrameCursor {
         let position = Position(plain.position);
         let start = RecordPosition { offset: plain.batch().offset, position };
@@ -25,19 +26,19 @@ impl FrameCursor {
         cursor
     }
 
-    /// Enters the next frame if this is a reader's cursor, and that frame is the expected plain batch.
+    /// Enters the next frame if this is a reader's cursor, and that frame is the expected uncompressed batch.
     #[inline]
-    pub(super) fn enter_plain_batch(&mut self, end: u64) -> bool {
+    pub(super) fn enter_uncompressed_batch(&mut self, end: u64) -> bool {
         self.cached_as.is_some()
-            && PlainBatch::read(&mut self.reader, self.position, end)
+            && UncompressedBatch::read(&mut self.reader, self.position, end)
                 .is_some_and(|plain| self.enter_in_place(plain))
             && self.meets_demand(end)
     }
 
-    /// Moves past the next frame if it is the expected plain batch, and all of it is intact. Passes its first record and
-    /// its last one to `take`; the latter counts all bytes of the frame. Returns `false` for any other kind of frame.
-    /// After an error the cursor hasn't moved.
-    pub(in crate::log) fn skip_plain_batch(
+    /// Moves past the next frame if it is the expected uncompressed batch, and all of it is intact. Passes its first
+    /// record and its last one to `take`; the latter counts all bytes of the frame. Returns `false` for any other kind
+    /// of frame. After an error the cursor hasn't moved.
+    pub(in crate::log) fn skip_uncompressed_batch(
         &mut self,
         end: u64,
         take: impl FnOnce(&RecordRef<'_>, &RecordRef<'_>),
@@ -45,7 +46,7 @@ impl FrameCursor {
         if self.current_batch().is_some() {
             return Ok(false);
         }
-        let Some(plain) = PlainBatch::try_read(&mut self.reader, self.position, end)? else {
+        let Some(plain) = UncompressedBatch::try_read(&mut self.reader, self.position, end)? else {
             return Ok(false);
         };
         let batch = *plain.batch();
@@ -64,8 +65,8 @@ impl FrameCursor {
         Ok(true)
     }
 
-    /// Makes the cursor return no record of a plain batch that is damaged anywhere. A copy needs that, because a repair
-    /// discards the whole batch, and the copy would then no longer match its source.
+    /// Makes the cursor return no record of an uncompressed batch that is damaged anywhere. A copy needs that, because
+    /// a repair discards the whole batch, and the copy would then no longer match its source.
     pub(in crate::log) fn demand_whole_batches(&mut self, end: u64) {
         self.demands_whole_batches = true;
         self.meets_demand(end);
@@ -80,7 +81,7 @@ impl FrameCursor {
         is_met
     }
 
-    /// In a plain batch, moves past the section with the next record. Returns `false` anywhere else.
+    /// In an uncompressed batch, moves past the section with the next record. Returns `false` anywhere else.
     pub(in crate::log) fn skip_section(&mut self) -> bool {
         let plain = self.current_batch().and_then(|entered| entered.plain.as_ref());
         let Some(next) = plain.and_then(|plain| plain.end_of_section(self.expected)) else {
@@ -90,7 +91,7 @@ impl FrameCursor {
         true
     }
 
-    fn enter_in_place(&mut self, plain: PlainBatch) -> bool {
+    fn enter_in_place(&mut self, plain: UncompressedBatch) -> bool {
         let is_entered = self.enter(*plain.batch(), plain.n_bytes).is_ok();
         if is_entered && let Some(entered) = &mut self.batch {
             entered.plain = Some(plain);
@@ -98,11 +99,11 @@ impl FrameCursor {
         is_entered
     }
 
-    /// Reads the next frame, or in a plain batch the section with the next record. An error is returned again when the
-    /// record is requested.
+    /// Reads the next frame, or in an uncompressed batch the section with the next record. An error is returned again
+    /// when the record is requested.
     #[inline(never)]
     pub(super) fn read_next_bytes(&mut self, end: u64) {
-        if self.current_batch().is_none() && !self.enter_plain_batch(end) {
+        if self.current_batch().is_none() && !self.enter_uncompressed_batch(end) {
             self.reader.holds_or_reads(self.position, end);
         } else if let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) {
             let _ = plain.load(&mut self.reader, self.expected);
@@ -124,14 +125,14 @@ impl FrameCursor {
         is_intact
     }
 
-    /// If the cursor reads a plain batch in place: the number of its transaction, or 0.
+    /// If the cursor reads an uncompressed batch in place: the number of its transaction, or 0.
     #[inline(always)]
     pub(in crate::log) fn transaction_in_place(&self) -> Option<u64> {
         Some(self.current_batch()?.plain.as_ref()?.batch().transaction)
     }
 
-    /// In a plain batch, appends the frames of the next records before `until`, but never that of its last record.
-    /// Returns the bytes that they take in the batch.
+    /// In an uncompressed batch, appends the frames of the next records before `until`, but never that of its last
+    /// record. Returns the bytes that they take in the batch.
     pub(in crate::log) fn expand_run(&mut self, until: Offset, frames: &mut Vec<u8>) -> usize {
         let from = self.expected;
         let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else { return 0 };
@@ -142,7 +143,7 @@ impl FrameCursor {
         end.position - start.position
     }
 
-    /// [`FrameCursor::take_run`] within the current plain batch. Also returns the offset after the run.
+    /// [`FrameCursor::take_run`] within the current uncompressed batch. Also returns the offset after the run.
     #[inline(never)]
     pub(in crate::log) fn take_run_in_place(
         &mut self,

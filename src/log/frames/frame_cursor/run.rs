@@ -8,7 +8,7 @@ use std::ops::Range;
 use super::{FrameCursor, first_frame};
 use crate::log::base::format::frame;
 use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::plain_records::PlainRecords;
+use crate::log::base::format::stored_batch::uncompressed_records::UncompressedRecords;
 use crate::log::base::format::stored_batch::{Place, StoredBatch};
 use crate::log::base::types::{Offset, Position};
 
@@ -19,12 +19,12 @@ pub(crate) struct Run<'a> {
     last_frame: &'a [u8],
     segment: Offset,
     position: Position,
-    /// Set if `frames` are records of a plain batch instead, which begin at this place.
+    /// Set if `frames` are records of an uncompressed batch instead, which begin at this place.
     in_batch: Option<(&'a StoredBatch, Place)>,
 }
 
 impl<'a> Run<'a> {
-    /// `bytes` are the records of a plain batch from `start` on, and `position` is that of its frame.
+    /// `bytes` are the records of an uncompressed batch from `start` on, and `position` is that of its frame.
     pub(super) const fn in_batch(
         batch: &'a StoredBatch,
         bytes: &'a [u8],
@@ -44,7 +44,7 @@ impl<'a> Run<'a> {
     pub(crate) fn visit(self, mut visit: impl FnMut(&RecordRef<'_>) -> bool) {
         let Run { segment, position, .. } = self;
         if let Some((batch, start)) = self.in_batch {
-            let mut records = PlainRecords::new(batch, self.frames, start);
+            let mut records = UncompressedRecords::new(batch, self.frames, start);
             while let Ok(record) = records.next_in_place()
                 && visit(&RecordRef { segment, position, ..record })
             {}

@@ -83,15 +83,15 @@ impl Sample {
         Sample { records, compressed, producer }
     }
 
-    /// Makes a sample that is a plain batch.
+    /// Makes a sample that is an uncompressed batch.
     fn plain(produced: &[Produced], producer: Option<ProducerStamp>) -> Sample {
         let base_ms = produced[0].timestamp_ms;
         let compressed = StorableRecords::check_plain(producer::encode(produced), base_ms);
-        assert!(compressed.is_some(), "the records are too few for a plain batch");
+        assert!(compressed.is_some(), "the records are too few for an uncompressed batch");
         Sample { compressed, ..Sample::of(produced, None, producer) }
     }
 
-    /// Makes a plain batch whose records take about 700 bytes each.
+    /// Makes an uncompressed batch whose records take about 700 bytes each.
     fn random_plain(random: &mut Random, number: u64, n_records: usize) -> Sample {
         let records = Vec::from_iter((0..n_records).map(|_| record(random, number, 1)));
         let stamp = ProducerStamp { id: [number as u8; 16], epoch: 1, sequence: number as u32 };

@@ -71,7 +71,8 @@ impl Replica {
             executed
                 .map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
             applier.n_executed += 1;
-            // The caller also takes each call for progress, or a round with many new logs would look like a stalled disk.
+            // The caller also takes each call for progress, or a round with many new logs would look like a stalled
+            // disk.
             if command.creates_log()
                 || matches!(command, Command::Append(_) | Command::AppendPack(..) | Command::Delete)
             {
@@ -214,7 +215,7 @@ impl Replica {
             | Command::SetEviction(_)
             | Command::DeleteRecords(_)
             | Command::MarkCompressedBatches
-            | Command::MarkPlainBatches
+            | Command::MarkUncompressedBatches
             | Command::MarkSmallBatches
             | Command::SetBaselines(_)
             | Command::SetTransaction(..) => {}

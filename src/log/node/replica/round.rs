@@ -59,8 +59,8 @@ pub(crate) enum Command<'a> {
     /// Notes that appends may have compressed stored batches from now on. It carries the default log's id.
     MarkCompressedBatches,
     /// The same for stored batches without compression.
-    MarkPlainBatches,
-    /// Notes that appends may have plain batches of less than 64 KiB from now on.
+    MarkUncompressedBatches,
+    /// Notes that appends may have uncompressed batches of less than 64 KiB from now on.
     MarkSmallBatches,
     /// Replaces the baselines of all logs. It carries the default log's id.
     SetBaselines(Baselines),
@@ -106,7 +106,7 @@ impl<'a> Round<'a> {
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
             Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
             Edit::MarkCompressedBatches => Command::MarkCompressedBatches,
-            Edit::MarkPlainBatches => Command::MarkPlainBatches,
+            Edit::MarkUncompressedBatches => Command::MarkUncompressedBatches,
             Edit::MarkSmallBatches => Command::MarkSmallBatches,
             Edit::Stage(log) => Command::Stage(log),
             Edit::Publish(log) => Command::Publish(log),
@@ -173,7 +173,7 @@ impl<'a> Command<'a> {
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
             Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Command::MarkCompressedBatches => Edit::MarkCompressedBatches,
-            Command::MarkPlainBatches => Edit::MarkPlainBatches,
+            Command::MarkUncompressedBatches => Edit::MarkUncompressedBatches,
             Command::MarkSmallBatches => Edit::MarkSmallBatches,
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
@@ -231,7 +231,7 @@ impl<'a> Command<'a> {
             }
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
             Command::MarkCompressedBatches => message.number(16, 1),
-            Command::MarkPlainBatches => message.number(21, 1),
+            Command::MarkUncompressedBatches => message.number(21, 1),
             Command::MarkSmallBatches => message.number(22, 1),
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
             Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
@@ -281,7 +281,7 @@ impl<'a> Command<'a> {
             message.message(18, codec::read_log)?.map(|log| Command::Stage(Box::new(log))),
             message.message(19, codec::read_log)?.map(|log| Command::Publish(Box::new(log))),
             message.message(20, pack)?,
-            message.flag(21)?.then_some(Command::MarkPlainBatches),
+            message.flag(21)?.then_some(Command::MarkUncompressedBatches),
             message.flag(22)?.then_some(Command::MarkSmallBatches),
         ];
         let replacement = message.message(23, codec::read_logs)?.map(Command::Replace);

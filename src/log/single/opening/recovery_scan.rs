@@ -20,9 +20,9 @@ use crate::log::segment::{SegmentExtent, corruption};
 /// Records that a scan has found intact.
 pub(in crate::log) enum Intact<'a> {
     Record(&'a RecordRef<'a>),
-    /// The records between the first and the last one of a plain batch, whose frame is at `position`. The scan doesn't
-    /// build them, because only their index entries are left to check: they have the Raft entry and the transaction of
-    /// the first record, and their timestamps never decrease.
+    /// The records between the first and the last one of an uncompressed batch, whose frame is at `position`. The scan
+    /// doesn't build them, because only their index entries are left to check: they have the Raft entry and the
+    /// transaction of the first record, and their timestamps never decrease.
     Between {
         offsets: Range<Offset>,
         position: Position,
@@ -145,7 +145,7 @@ impl RecoveryScan {
         on_intact: &mut dyn FnMut(Intact<'_>),
     ) -> io::Result<()> {
         loop {
-            if self.take_plain_batch(on_intact)? {
+            if self.take_uncompressed_batch(on_intact)? {
                 continue;
             }
             let here = self.here();
@@ -184,8 +184,11 @@ impl RecoveryScan {
         self.conclude(report)
     }
 
-    /// Returns `false` unless the next frame is an intact plain batch.
-    fn take_plain_batch(&mut self, on_intact: &mut dyn FnMut(Intact<'_>)) -> io::Result<bool> {
+    /// Returns `false` unless the next frame is an intact uncompressed batch.
+    fn take_uncompressed_batch(
+        &mut self,
+        on_intact: &mut dyn FnMut(Intact<'_>),
+    ) -> io::Result<bool> {
         let take = |first: &RecordRef<'_>, last: &RecordRef<'_>| {
             if first.offset < last.offset {
                 on_intact(Intact::Record(first));
@@ -200,7 +203,7 @@ impl RecoveryScan {
             self.intact.note(last);
             self.intact.run.note(last.frame_bytes);
         };
-        match self.cursor.skip_plain_batch(self.end, take) {
+        match self.cursor.skip_uncompressed_batch(self.end, take) {
             Ok(is_taken) => Ok(is_taken),
             Err(FrameError::Io(error)) => Err(error),
             // Damage is reported in one way for all frames, when the whole frame is read.

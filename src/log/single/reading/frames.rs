@@ -46,8 +46,8 @@ pub struct Frames {
     /// The tag of the record before them, unless that was removed, lost or damaged. It shows whether they continue a
     /// copy.
     pub previous_tag: Option<u64>,
-    /// 0 if each offset has a frame, apart from those that a cluster has truncated. Otherwise compaction may have removed records, even all, for successors below this
-    /// offset, and a copy is whole only once it reaches it.
+    /// 0 if each offset has a frame, apart from those that a cluster has truncated. Otherwise compaction may have
+    /// removed records, even all, for successors below this offset, and a copy is whole only once it reaches it.
     pub compacted_to: Offset,
     /// Delete markers from the start up to this offset may have been purged; 0 if none were. A copy that may still have
     /// older values of their keys must not continue.
@@ -206,7 +206,7 @@ impl Frames {
             }
             let ratio = scan.last_count_ratio();
             count += n_bytes as f64 * ratio.unwrap_or(1.0);
-            // Only such a record may be followed by others of the same plain batch.
+            // Only such a record may be followed by others of the same uncompressed batch.
             if ratio.is_some() && has_more {
                 count += scan.expand_run(end, &mut self.bytes) as f64;
                 self.next = scan.position();

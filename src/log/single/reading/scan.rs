@@ -141,7 +141,8 @@ impl Scan {
     /// those for which it returns `true`, and stops at the first other one.
     ///
     /// This is faster than [`Scan::next_record`], but reads nothing and reports nothing. So a caller has to alternate
-    /// between the two. The records of a plain batch come without a checksum, and with an estimate in `frame_bytes`.
+    /// between the two. The records of an uncompressed batch come without a checksum, and with an estimate in
+    /// `frame_bytes`.
     #[inline(always)]
     pub(crate) fn take_run(
         &mut self,
@@ -175,8 +176,8 @@ impl Scan {
         run
     }
 
-    /// Like [`Scan::take_run`] for a raw scan within a plain batch, but appends the frames of the records. Leaves the
-    /// batch's last record to [`Scan::next_record`]. Returns the bytes that the others take in the batch.
+    /// Like [`Scan::take_run`] for a raw scan within an uncompressed batch, but appends the frames of the records.
+    /// Leaves the batch's last record to [`Scan::next_record`]. Returns the bytes that the others take in the batch.
     pub(super) fn expand_run(&mut self, to: Offset, frames: &mut Vec<u8>) -> usize {
         debug_assert!(self.gate.is_raw, "aborted records would be returned");
         let Some(current) = &mut self.current else { return 0 };

@@ -265,7 +265,7 @@ async fn submit_batch(
     let requires_keys = is_compacted(call, name);
     if !requires_keys
         && !RecordBatch::is_compressed_in(bytes)
-        && stored_batches::wants_plain(call, name, &batch)
+        && stored_batches::wants_uncompressed(call, name, &batch)
     {
         batch.prepare_plain();
     }

@@ -10,7 +10,7 @@
 //! header.
 
 use crate::log::{
-    BatchKind, Change, LogName, MAX_CREATED_BYTES, MIN_PLAIN_BATCH_BYTES, StorableRecords,
+    BatchKind, Change, LogName, MAX_CREATED_BYTES, MIN_UNCOMPRESSED_BATCH_BYTES, StorableRecords,
     StoredFeature, TimeRules,
 };
 use crate::server::kafka::call::Call;
@@ -19,7 +19,8 @@ use crate::service::{LogHandle, TopicRules};
 use crate::text::time::now_us;
 use crate::wire::kafka::batch::RecordBatch;
 
-/// A plain batch saves work for each record, and costs some for itself. A small one with few records gains nothing.
+/// An uncompressed batch saves work for each record, and costs some for itself. A small one with few records gains
+/// nothing.
 const MIN_SMALL_BATCH_RECORDS: usize = 8;
 
 /// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
@@ -43,11 +44,17 @@ pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
 
 /// Whether an uncompressed batch is large enough, and its partition stores such batches as they came. The default log
 /// doesn't, because programs that know no catalog read it, too.
-pub(super) fn wants_plain(call: &Call<'_>, partition: &LogName, batch: &RecordBatch) -> bool {
-    let kind = BatchKind::of_plain(batch.record_bytes());
+pub(super) fn wants_uncompressed(
+    call: &Call<'_>,
+    partition: &LogName,
+    batch: &RecordBatch,
+) -> bool {
+    let kind = BatchKind::of_uncompressed(batch.record_bytes());
     let has_enough_records =
-        kind == BatchKind::LargePlain || batch.n_records() >= MIN_SMALL_BATCH_RECORDS;
-    if batch.record_bytes() < MIN_PLAIN_BATCH_BYTES || !has_enough_records || partition.is_default()
+        kind == BatchKind::LargeUncompressed || batch.n_records() >= MIN_SMALL_BATCH_RECORDS;
+    if batch.record_bytes() < MIN_UNCOMPRESSED_BATCH_BYTES
+        || !has_enough_records
+        || partition.is_default()
     {
         return false;
     }
@@ -61,8 +68,8 @@ pub(super) fn wants_plain(call: &Call<'_>, partition: &LogName, batch: &RecordBa
 const fn feature_of(kind: BatchKind) -> StoredFeature {
     match kind {
         BatchKind::Compressed => StoredFeature::STORED_BATCHES,
-        BatchKind::LargePlain => StoredFeature::PLAIN_BATCHES,
-        BatchKind::SmallPlain => StoredFeature::SMALL_BATCHES,
+        BatchKind::LargeUncompressed => StoredFeature::UNCOMPRESSED_BATCHES,
+        BatchKind::SmallUncompressed => StoredFeature::SMALL_BATCHES,
     }
 }
 
@@ -98,8 +105,8 @@ async fn mark_catalog(call: &Call<'_>, kind: BatchKind) -> bool {
     let Some(term) = backend.leading_term() else { return false };
     let mark = match kind {
         BatchKind::Compressed => Change::MarkCompressedBatches,
-        BatchKind::LargePlain => Change::MarkPlainBatches,
-        BatchKind::SmallPlain => Change::MarkSmallBatches,
+        BatchKind::LargeUncompressed => Change::MarkUncompressedBatches,
+        BatchKind::SmallUncompressed => Change::MarkSmallBatches,
     };
     // The cause of a failure, such as a full disk or a lost quorum, is left for the append to report.
     backend.commit_as_leader(term, mark).await.is_ok()

@@ -78,9 +78,10 @@ impl BaselineKeeper {
             _ if table.was_empty_in(term) => Baselines::default(),
             _ => take(table, catalog, |log| self.limit_of(log)),
         };
-        // The copies of plain batches are packs, which are larger than their source.
-        let needs_counts =
-            catalog.has_plain_batches || !baselines.is_empty() || self.needs_counts(table, catalog);
+        // The copies of uncompressed batches are packs, which are larger than their source.
+        let needs_counts = catalog.has_uncompressed_batches
+            || !baselines.is_empty()
+            || self.needs_counts(table, catalog);
         if needs_counts && table.may_write_formats_of(StoredFeature::COUNTS.since) {
             let legacy_limit = |log: &LogEntry| baselines.get(log.id)?.legacy_limit;
             let first =

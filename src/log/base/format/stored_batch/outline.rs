@@ -1,4 +1,4 @@
-//! The *outline* of a plain batch: all of its frame but the records.
+//! The *outline* of an uncompressed batch: all of its frame but the records.
 //!
 //! The table of sections has the checksum of the records. So the frame's checksum verifies the outline, including that
 //! table, although the records haven't been read.
@@ -7,8 +7,8 @@ use std::ops::Range;
 
 use super::sections::{ENTRY_BYTES, SECTION_BYTES, Section, Sections};
 use super::{
-    CHECKSUM_FIELD_BYTES, MAX_OVERHEAD_BYTES, MIN_PLAIN_BATCH_BYTES, PLAIN_BYTES, StoredBatch,
-    has_mark, read_fields,
+    CHECKSUM_FIELD_BYTES, MAX_OVERHEAD_BYTES, MIN_UNCOMPRESSED_BATCH_BYTES, PLAIN_BYTES,
+    StoredBatch, has_mark, read_fields,
 };
 use crate::log::base::format::message::MessageReader;
 use crate::log::base::format::{checksum, frame};
@@ -33,18 +33,18 @@ pub(in crate::log) struct Outline {
 }
 
 impl Outline {
-    /// The place of the bytes after the records, if a frame that begins with `head` may be a plain batch.
+    /// The place of the bytes after the records, if a frame that begins with `head` may be an uncompressed batch.
     #[inline]
     pub(in crate::log) fn tail_of(head: &[u8; MAX_HEAD_BYTES]) -> Option<Range<u64>> {
         let start = frame::end_of_value(head)?;
         let end = frame::frame_len(*head.first_chunk()?).ok()?;
         let plain_bytes = start.checked_sub(head_bytes(start) as u64)? as usize;
-        let may_be_batch = (MIN_PLAIN_BATCH_BYTES..PLAIN_BYTES.end).contains(&plain_bytes)
+        let may_be_batch = (MIN_UNCOMPRESSED_BATCH_BYTES..PLAIN_BYTES.end).contains(&plain_bytes)
             && TAIL_BYTES.contains(&(end - start));
         may_be_batch.then_some(start..end)
     }
 
-    /// Returns `None` unless these are the intact ends of a plain batch's frame.
+    /// Returns `None` unless these are the intact ends of an uncompressed batch's frame.
     pub(in crate::log) fn decode(head: &[u8; MAX_HEAD_BYTES], tail: &[u8]) -> Option<Outline> {
         if !has_mark(tail) {
             return None;
@@ -66,7 +66,7 @@ impl Outline {
     }
 }
 
-/// The bytes before the records of a plain batch, given where in the frame those end.
+/// The bytes before the records of an uncompressed batch, given where in the frame those end.
 const fn head_bytes(end_of_records: u64) -> usize {
     let has_long_length = end_of_records >= (MAX_HEAD_BYTES + MIN_THREE_BYTE_LENGTH) as u64;
     if has_long_length { MAX_HEAD_BYTES } else { MAX_HEAD_BYTES - 1 }

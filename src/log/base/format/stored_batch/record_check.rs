@@ -1,4 +1,4 @@
-//! Compares the records of a plain batch with what its frame says of them, section by section.
+//! Compares the records of an uncompressed batch with what its frame says of them, section by section.
 //!
 //! Invariant: records that pass would also expand, provided that the first one does. The check builds no frames, so it
 //! neither copies a value nor computes a checksum.

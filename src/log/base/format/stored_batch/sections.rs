@@ -1,5 +1,5 @@
-//! Divides the records of a plain batch into *sections*, each of which can be verified and parsed without the others.
-//! A single read thus takes about 8 KiB of the batch instead of a megabyte.
+//! Divides the records of an uncompressed batch into *sections*, each of which can be verified and parsed without the
+//! others. A single read thus takes about 8 KiB of the batch instead of a megabyte.
 //!
 //! The table has an entry for the end of each section. The checksum in an entry covers all records up to there, so the
 //! last one also yields the checksum of the frame, without another pass over the records.
@@ -82,7 +82,7 @@ impl Sections<'_> {
     }
 }
 
-/// One section of a plain batch.
+/// One section of an uncompressed batch.
 pub(in crate::log) struct Section {
     pub(in crate::log) start: Place,
     pub(in crate::log) end: Place,
@@ -108,7 +108,7 @@ pub(super) const fn ends_section(start: Place, place: Place, plain_bytes: usize)
     place.position - start.position >= SECTION_BYTES || place.position == plain_bytes
 }
 
-/// Builds the table while the records of a plain batch are parsed.
+/// Builds the table while the records of an uncompressed batch are parsed.
 #[derive(Default)]
 pub(super) struct SectionWriter {
     pub(super) table: Vec<u8>,

@@ -25,7 +25,7 @@ impl Original {
         Original::of(&Vec::from_iter((0..).zip(kinds).map(sample)))
     }
 
-    /// Has a plain batch of 200 records between two single records.
+    /// Has an uncompressed batch of 200 records between two single records.
     fn plain() -> Original {
         let random = &mut Random::new(1);
         Original::of(&[
@@ -184,7 +184,7 @@ fn a_batch_that_does_not_expand_as_its_frame_says_is_damage() {
 }
 
 #[test]
-fn verify_counts_the_records_of_a_plain_batch_and_checks_the_index_entry_of_each() {
+fn verify_counts_the_records_of_an_uncompressed_batch_and_checks_the_index_entry_of_each() {
     let original = Original::plain();
     let disk = copy(&original.disks[1]);
     let report = verify_on(Arc::new(disk.clone()), Path::new(DIR), &|_| {}).unwrap();
@@ -203,7 +203,7 @@ fn verify_counts_the_records_of_a_plain_batch_and_checks_the_index_entry_of_each
 }
 
 #[test]
-fn the_index_of_a_plain_batch_is_rebuilt() {
+fn the_index_of_an_uncompressed_batch_is_rebuilt() {
     let disk = copy(&Original::plain().disks[1]);
     let index = || {
         let mut bytes = vec![0; 202 * 12];
@@ -217,7 +217,7 @@ fn the_index_of_a_plain_batch_is_rebuilt() {
 }
 
 #[test]
-fn verify_finds_a_flipped_bit_anywhere_in_a_plain_batch() {
+fn verify_finds_a_flipped_bit_anywhere_in_an_uncompressed_batch() {
     let original = Original::plain();
     let bytes = original.frames[1].1.clone();
     let disk = copy(&original.disks[1]);
@@ -229,7 +229,7 @@ fn verify_finds_a_flipped_bit_anywhere_in_a_plain_batch() {
 }
 
 #[test]
-fn a_plain_batch_whose_records_are_not_as_its_frame_says_is_damage() {
+fn an_uncompressed_batch_whose_records_are_not_as_its_frame_says_is_damage() {
     let original = Original::plain();
     let bytes = original.frames[1].1.clone();
     let mut frame = vec![0; (bytes.end - bytes.start) as usize];

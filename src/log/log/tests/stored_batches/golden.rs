@@ -66,18 +66,22 @@ fn the_mark_is_written_and_read_as_ever() {
 }
 
 #[test]
-fn a_plain_batch_and_its_mark_are_written_and_read_as_ever() {
-    compare_everywhere("plain-batch-mark", Edit::MarkPlainBatches, Command::MarkPlainBatches);
-    compare_plain_batch("plain-batch", 23);
+fn an_uncompressed_batch_and_its_mark_are_written_and_read_as_ever() {
+    compare_everywhere(
+        "plain-batch-mark",
+        Edit::MarkUncompressedBatches,
+        Command::MarkUncompressedBatches,
+    );
+    compare_uncompressed_batch("plain-batch", 23);
 }
 
 #[test]
-fn a_small_plain_batch_and_its_mark_are_written_and_read_as_ever() {
+fn a_small_uncompressed_batch_and_its_mark_are_written_and_read_as_ever() {
     compare_everywhere("small-batch-mark", Edit::MarkSmallBatches, Command::MarkSmallBatches);
-    compare_plain_batch("small-batch", 5);
+    compare_uncompressed_batch("small-batch", 5);
 }
 
-fn compare_plain_batch(name: &str, n_records: u8) {
+fn compare_uncompressed_batch(name: &str, n_records: u8) {
     let record = |number: u8| Produced {
         key: Some(vec![number]),
         value: Some(vec![b'a' + number; 3000]),

@@ -1,7 +1,9 @@
 //! A log with stored batches beside one that has the same records one by one.
 
 use super::*;
-use crate::log::base::format::stored_batch::{BatchSummary, MIN_PLAIN_BATCH_BYTES, StoredFrame};
+use crate::log::base::format::stored_batch::{
+    BatchSummary, MIN_UNCOMPRESSED_BATCH_BYTES, StoredFrame,
+};
 use crate::log::{CommitPolicy, PackOptions, SyncPolicy};
 
 struct Twins {
@@ -80,7 +82,7 @@ fn every_reader_gets_the_same_records_and_every_copy_the_same_frames() {
 }
 
 #[test]
-fn plain_batches_give_the_same_records_and_frames_too() {
+fn uncompressed_batches_give_the_same_records_and_frames_too() {
     let random = &mut Random::new(1);
     // The third batch is older than the others, so its records get headers with their times.
     let samples = [
@@ -121,11 +123,11 @@ fn plain_batches_give_the_same_records_and_frames_too() {
 }
 
 #[test]
-fn small_plain_batches_give_the_same_records_and_frames_too() {
+fn small_uncompressed_batches_give_the_same_records_and_frames_too() {
     let random = &mut Random::new(1);
     // The frame's head grows by a byte at 16,384 bytes of records. The smallest batch isn't read in place.
-    let sizes = [600, MIN_PLAIN_BATCH_BYTES, 16_383, 16_384, 16_385, 65_535];
-    let mut samples = Vec::from_iter(sizes.map(plain_batch_of));
+    let sizes = [600, MIN_UNCOMPRESSED_BATCH_BYTES, 16_383, 16_384, 16_385, 65_535];
+    let mut samples = Vec::from_iter(sizes.map(uncompressed_batch_of));
     samples.insert(2, Sample::random(random, 0, 2, None));
     samples.push(Sample::random_plain(random, 1, 20));
     let twins = Twins::of(&samples, &LogConfig::default());
@@ -147,8 +149,8 @@ fn small_plain_batches_give_the_same_records_and_frames_too() {
     twins.compare(random, "in a pack");
 }
 
-/// A plain batch of ten records that take exactly `n_bytes`.
-fn plain_batch_of(n_bytes: usize) -> Sample {
+/// An uncompressed batch of ten records that take exactly `n_bytes`.
+fn uncompressed_batch_of(n_bytes: usize) -> Sample {
     let record = |value_bytes: usize| Produced {
         value: Some(vec![b'v'; value_bytes]),
         timestamp_ms: FIRST_TIME_MS,

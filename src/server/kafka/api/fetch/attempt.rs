@@ -45,15 +45,15 @@ pub(super) struct Attempt {
     partitions: Arc<[Partition]>,
     /// For each topic of the request: the codec of its batches, or why it can't be read.
     topics: Vec<Result<Option<BatchCodec>, Failure>>,
-    /// Whether any log may have plain batches. If none has, looking for them would only cost reads.
-    has_plain_batches: bool,
+    /// Whether any log may have uncompressed batches. If none has, looking for them would only cost reads.
+    has_uncompressed_batches: bool,
     min_bytes: usize,
     /// The consumer's limit on the response.
     requested_bytes: usize,
     /// The limit on `n_bytes`.
     max_bytes: usize,
-    /// The length of the batches, of which at most the stored ones are compressed so far. All limits and `min_bytes` are
-    /// compared with this number.
+    /// The length of the batches, of which at most the stored ones are compressed so far. All limits and `min_bytes`
+    /// are compared with this number.
     pub(super) n_bytes: usize,
     /// The bytes of the aborted records that were skipped. They count towards `max_bytes`, but not `min_bytes`.
     skipped_bytes: usize,
@@ -93,7 +93,8 @@ impl Attempt {
         Attempt {
             partitions: Arc::clone(partitions),
             topics,
-            has_plain_batches: catalog.is_some_and(|catalog| catalog.has_plain_batches),
+            has_uncompressed_batches: catalog
+                .is_some_and(|catalog| catalog.has_uncompressed_batches),
             min_bytes: fetch.min_bytes.max(0) as usize,
             requested_bytes,
             max_bytes: batch_bytes.min(MAX_BYTES).min(broker.response_budget.room()),
@@ -255,7 +256,8 @@ impl Attempt {
             None => own_limit.min(self.requested_bytes),
         };
         // `LogAppendTime` replaces the timestamps in the producers' batches.
-        let takes_stored = !options.is_append_time && (codec.is_some() || self.has_plain_batches);
+        let takes_stored =
+            !options.is_append_time && (codec.is_some() || self.has_uncompressed_batches);
         let stored = takes_stored.then_some(StoredBatchRule { codec, max_bytes });
         PartitionRead { log: log.clone(), from, stable, options, stored, begun: None }
     }

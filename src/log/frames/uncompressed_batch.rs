@@ -1,20 +1,22 @@
-//! Reads a plain batch section by section, through the buffer of a frame reader.
+//! Reads an uncompressed batch section by section, through the buffer of a frame reader.
 //!
 //! Invariant: the records from `next` up to `verified` have been verified in that buffer. Whoever else moves the buffer
-//! has to call [`PlainBatch::forget_buffer`].
+//! has to call [`UncompressedBatch::forget_buffer`].
 
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::format::stored_batch::outline::{MAX_HEAD_BYTES, Outline};
-use crate::log::base::format::stored_batch::plain_records::PlainRecords;
 use crate::log::base::format::stored_batch::record_check::RecordCheck;
-use crate::log::base::format::stored_batch::{MIN_PLAIN_BATCH_BYTES, MISMATCH, Place, StoredBatch};
+use crate::log::base::format::stored_batch::uncompressed_records::UncompressedRecords;
+use crate::log::base::format::stored_batch::{
+    MIN_UNCOMPRESSED_BATCH_BYTES, MISMATCH, Place, StoredBatch,
+};
 use crate::log::base::types::Offset;
 
-/// A plain batch whose outline is intact, and a reader's place in it.
+/// An uncompressed batch whose outline is intact, and a reader's place in it.
 #[derive(Debug)]
-pub(in crate::log) struct PlainBatch {
+pub(in crate::log) struct UncompressedBatch {
     outline: Outline,
     /// The position and the length of its frame, and the end of the store's content.
     pub(in crate::log) position: u64,
@@ -28,7 +30,7 @@ pub(in crate::log) struct PlainBatch {
     frame: Vec<u8>,
 }
 
-impl PlainBatch {
+impl UncompressedBatch {
     /// Reads the outline of the frame at `position`. Returns `None` for any other frame, and also after damage or a
     /// failed read, which the caller then meets when it reads the whole frame.
     #[inline]
@@ -36,19 +38,19 @@ impl PlainBatch {
         reader: &mut FrameReader,
         position: u64,
         end: u64,
-    ) -> Option<PlainBatch> {
-        PlainBatch::try_read(reader, position, end).ok().flatten()
+    ) -> Option<UncompressedBatch> {
+        UncompressedBatch::try_read(reader, position, end).ok().flatten()
     }
 
-    /// Like [`PlainBatch::read`], but reports a failed read.
+    /// Like [`UncompressedBatch::read`], but reports a failed read.
     #[inline]
     pub(in crate::log) fn try_read(
         reader: &mut FrameReader,
         position: u64,
         end: u64,
-    ) -> Result<Option<PlainBatch>, FrameError> {
+    ) -> Result<Option<UncompressedBatch>, FrameError> {
         let available = end.saturating_sub(position);
-        if available < MIN_PLAIN_BATCH_BYTES as u64 {
+        if available < MIN_UNCOMPRESSED_BATCH_BYTES as u64 {
             return Ok(None);
         }
         let mut head = [0; MAX_HEAD_BYTES];
@@ -57,7 +59,7 @@ impl PlainBatch {
             return Ok(None);
         };
         let bytes = reader.read_apart(position + tail.start, (tail.end - tail.start) as usize)?;
-        Ok(Outline::decode(&head, &bytes).map(|outline| PlainBatch {
+        Ok(Outline::decode(&head, &bytes).map(|outline| UncompressedBatch {
             outline,
             position,
             n_bytes: tail.end,
@@ -143,7 +145,7 @@ impl PlainBatch {
         }
         self.load(reader, offset)?;
         let batch = &self.outline.batch;
-        let mut records = PlainRecords::new(batch, self.verified_bytes(reader), self.next);
+        let mut records = UncompressedRecords::new(batch, self.verified_bytes(reader), self.next);
         for _ in self.next.n_records..offset.since(batch.offset) {
             records.skip().map_err(|_| MISMATCH)?;
         }
@@ -197,7 +199,7 @@ impl PlainBatch {
         let n_wanted = until.since(self.batch().offset);
         loop {
             let bytes = self.verified_bytes(reader);
-            let mut records = PlainRecords::new(&self.outline.batch, bytes, self.next);
+            let mut records = UncompressedRecords::new(&self.outline.batch, bytes, self.next);
             let mut next = self.next;
             let n_available = n_wanted.min(self.verified.n_records);
             while next.n_records < n_available {
@@ -215,7 +217,8 @@ impl PlainBatch {
         }
     }
 
-    /// Appends the frames of the next records before `until`, as far as they are verified. Returns the place after them.
+    /// Appends the frames of the next records before `until`, as far as they are verified. Returns the place after
+    /// them.
     pub(in crate::log) fn expand_run(
         &mut self,
         reader: &FrameReader,
@@ -224,7 +227,7 @@ impl PlainBatch {
     ) -> Place {
         let batch = &self.outline.batch;
         let n_available = until.since(batch.offset).min(self.verified.n_records);
-        let mut records = PlainRecords::new(batch, self.verified_bytes(reader), self.next);
+        let mut records = UncompressedRecords::new(batch, self.verified_bytes(reader), self.next);
         while self.next.n_records < n_available && records.expand_next(frames).is_ok() {
             self.next = records.place();
         }

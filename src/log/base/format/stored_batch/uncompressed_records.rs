@@ -1,4 +1,4 @@
-//! Reads the records of a plain batch where they are, from any place between two of them.
+//! Reads the records of an uncompressed batch where they are, from any place between two of them.
 
 use super::expansion::expand_next;
 use super::kafka_records::{KafkaRecords, Place};
@@ -8,18 +8,18 @@ use crate::log::base::format::kafka_fields::Parsed;
 use crate::log::base::format::record::{RecordRef, TYPE_DATA};
 use crate::log::base::types::{Offset, Position};
 
-/// Consecutive records of a plain batch.
-pub(in crate::log) struct PlainRecords<'a> {
+/// Consecutive records of an uncompressed batch.
+pub(in crate::log) struct UncompressedRecords<'a> {
     batch: &'a StoredBatch,
     records: KafkaRecords<'a>,
 }
 
-impl<'a> PlainRecords<'a> {
+impl<'a> UncompressedRecords<'a> {
     /// `bytes` begin at `place` in the batch's records, and have been verified.
     #[inline]
     pub(in crate::log) const fn new(batch: &'a StoredBatch, bytes: &'a [u8], place: Place) -> Self {
         let records = KafkaRecords::at(place, bytes, batch.summary.base_timestamp_ms);
-        PlainRecords { batch, records }
+        UncompressedRecords { batch, records }
     }
 
     /// The place of the next record.

@@ -56,7 +56,7 @@ fn position_of(batch: &Batch, store: &Path) -> usize {
 }
 
 #[test]
-fn every_reader_gets_the_same_records_as_without_plain_batches() {
+fn every_reader_gets_the_same_records_as_without_uncompressed_batches() {
     compare_readers(N_RECORDS, "--compatible-with=0.1.5");
 }
 
@@ -311,7 +311,7 @@ fn abort_and_commit(n_records: usize) {
 }
 
 #[test]
-fn a_plain_batch_and_its_producer_survive_a_kill_and_later_packing() {
+fn an_uncompressed_batch_and_its_producer_survive_a_kill_and_later_packing() {
     let mut broker = start(&["--compact-delay=0s"]);
     let batch = Batch { producer: (7, 0, 0), ..large_batch() };
     assert_eq!(send(&broker, &batch), 1);
@@ -404,7 +404,7 @@ fn a_copy_of_javas_batches_takes_at_most_a_tenth_more_space() {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn a_cluster_stores_plain_batches_once_all_nodes_may() {
+fn a_cluster_stores_uncompressed_batches_once_all_nodes_may() {
     upgrade_cluster(N_RECORDS, "--compatible-with=0.1.5");
 }
 
@@ -423,7 +423,10 @@ fn upgrade_cluster(n_records: usize, older_flag: &str) {
     create_topic(&mut Connection::to(&servers.kafka[block_on(servers.leader())]), 0);
     let idempotent = |sequence| Batch { producer: (7, 0, sequence), ..Batch::of(&records) };
     assert_eq!(lead(&servers, 0).produce(TOPIC, &idempotent(0).encode()), Ok(1));
-    assert!(!has_stored_batches(&servers.log_dir(0)), "an OLD node could get a plain batch");
+    assert!(
+        !has_stored_batches(&servers.log_dir(0)),
+        "an OLD node could get an uncompressed batch"
+    );
 
     assert!(servers.end(2, Signal::TERM));
     servers.flags[2].pop();
