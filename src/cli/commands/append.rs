@@ -39,6 +39,7 @@ pub(crate) fn run(
 ) -> anyhow::Result<Exit> {
     args.check(&context.log)?;
     unused_flags::note(&args, context);
+
     let inputs = Input::all(&args.files);
     inputs::check(&inputs).map_err(|failure| match &args.meant_record {
         Some(command) => failure.hint(format!("to append the words themselves, use `{command}`")),
@@ -48,6 +49,7 @@ pub(crate) fn run(
     let has_file = inputs.iter().any(|input| input.file().is_some());
     let own = (has_file && args.server.server.is_none()).then(|| LogFiles::of(&[&context.dir]));
     inputs.iter().try_for_each(|input| input.check_is_no_output(own.as_ref(), prints_offsets))?;
+
     let from_environment = environment::note(&args.from_environment);
     let ended = match args.server.server.clone() {
         #[cfg(feature = "program")]
@@ -59,10 +61,12 @@ pub(crate) fn run(
     };
     // The notes are printed after a failure, too: a format from the environment may be the cause.
     from_environment.iter().for_each(|note| context.note(note));
+
     let (tally, signal) = ended?;
     if !prints_offsets {
         check_printed(summarize(&tally, context, out), &tally)?;
     }
+
     tally.note_of_times().iter().for_each(|note| context.note(note));
     if signal.is_some() {
         context.note("stopped by a signal: the rest of the input was not appended");

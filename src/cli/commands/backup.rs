@@ -130,6 +130,7 @@ pub(crate) fn run(
         is_final: args.kafka.is_final,
     };
     make_files_private();
+
     let mut reads_directory = false;
     let mut back_up = || {
         destination::check_local(&args.destination)?;
@@ -139,6 +140,7 @@ pub(crate) fn run(
             destination::check_outside_servers(path)?;
             return kafka.copy_to(path, &options, run, out);
         }
+
         if args.server.server.is_some() {
             destination::check_outside_servers(path)?;
         } else {
@@ -156,6 +158,7 @@ pub(crate) fn run(
         if !backup::has_files(path) && !args.follow {
             options.is_rescue = source.ignore_damaged_catalog();
         }
+
         let options = &options;
         let backup =
             &open_destination(path, &*source, options, run).map_err(|error| run.failure(&error))?;
@@ -164,6 +167,7 @@ pub(crate) fn run(
         run.repeat(session, |is_first, outcome| pass.run(is_first, outcome), args.follow, out)
     };
     back_up().or_else(|error| explain_end(error, args))?;
+
     if reads_directory {
         rescue::check_intact(&context.root)?;
     }

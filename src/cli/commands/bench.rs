@@ -105,12 +105,14 @@ pub(crate) fn run(
     if let Some(bench) = args.of_server() {
         return bench.run(context, stop, out);
     }
+
     let workload = match &args.command {
         BenchCommand::Append(args) => args.size.workload(append::DEFAULT_RECORDS, args.batch)?,
         BenchCommand::Read(args) => {
             args.size.workload(read::DEFAULT_RECORDS, read::STEP_RECORDS)?
         }
     };
+
     let scratch = ScratchDir::create(&context.dir)?;
     let dir = scratch.path();
     let (bench, fsync, comparisons) = match &args.command {
@@ -120,6 +122,7 @@ pub(crate) fn run(
         }
         BenchCommand::Read(_) => ("read", None, read::run(&workload, dir, stop)?),
     };
+
     let dir = dir.parent().unwrap_or(dir).display().to_string();
     drop(scratch);
     BenchReport { bench, workload, fsync, dir, comparisons }.print(context, out)?;

@@ -131,6 +131,7 @@ pub(crate) fn run(
             return Ok(report::verified(&verified?, context, out)?);
         }
     };
+
     let server = server.client(DEFAULT_SERVER)?;
     Ok(report::status(&server.call(server.client.ask_bucket(action))?, context, out)?)
 }

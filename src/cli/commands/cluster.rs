@@ -131,6 +131,7 @@ pub(crate) fn run(
             (server, ClusterChange::Lead(name), format!("{next} leads now"))
         }
     };
+
     let server = server.client(DEFAULT_SERVER)?;
     let done = match &change {
         ClusterChange::Remove(name) => {
@@ -139,6 +140,7 @@ pub(crate) fn run(
         }
         _ => done,
     };
+
     server.call(server.client.change_cluster(change))?;
     print_result(out, context.output, &done, &json!({ "done": done }))?;
     Ok(Exit::Done)
@@ -194,6 +196,7 @@ fn to_json(cluster: &ClusterInfo, reports: &Reports, rollback: Option<&RollbackS
             "scrub": reports.scrub(server),
         })
     };
+
     json!({
         "cluster": format!("{:016x}", cluster.id),
         "seen_by": cluster.seen_by,
@@ -215,6 +218,7 @@ fn print(
     // The rollback shares the first line, since scripts take each line below the table for a problem.
     let rollback = rollback.map(|status| format!("; a rollback {status}")).unwrap_or_default();
     writeln!(out, "cluster {:016x}, as {} sees it{rollback}", cluster.id, cluster.seen_by)?;
+
     let width = |texts: &mut dyn Iterator<Item = usize>| texts.max().unwrap_or_default();
     let name = width(&mut cluster.servers.iter().map(|server| server.name.len())).max(4);
     let version = width(&mut cluster.servers.iter().map(|server| server.version.len())).max(7);
@@ -240,6 +244,7 @@ fn print(
             or_dash(server.grpc_address.clone()),
         )?;
     }
+
     let of_servers = cluster.servers.iter().filter_map(|server| {
         server.problem.as_ref().map(|problem| format!("{}: {problem}", server.name))
     });

@@ -177,6 +177,7 @@ fn set(
         let update = CursorUpdate { expected, note, hold, ..CursorUpdate::new(&args.name, offset) };
         target.set_cursor(log, update)
     };
+
     let n_ahead = match args.position {
         Some(Position::At(spec)) => {
             local_time::note(context, spec.time_points());
@@ -185,6 +186,7 @@ fn set(
         Some(Position::Ahead(n_ahead)) => n_ahead,
         None => 0,
     };
+
     // A consumer may move the cursor meanwhile. Then another record would be skipped, but a hold or a note is as right.
     let mut n_retries = if n_ahead == 0 && args.expect.is_none() { Cursor::MAX_RETRIES } else { 0 };
     loop {

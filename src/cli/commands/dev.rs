@@ -89,15 +89,18 @@ pub(crate) fn run(args: DevArgs, context: &Context, out: &mut impl Write) -> any
         dir: temporary.join(COMMAND_DIR),
     });
     let needs_temporary = command.is_some() || !args.has_dir;
+
     // Signals are caught from here on, so that none of them leaves the directory behind.
     let supervisor = Supervisor::start(command)?;
     if needs_temporary {
         create_temporary(&temporary)?;
     }
+
     let dir = if args.has_dir { context.root.clone() } else { temporary.join(DATA_DIR) };
     let context = Context { dir: dir.clone(), root: dir, ..context.clone() };
     let served = serve(&args, server, &supervisor, &context, out);
     let code = supervisor.finish();
+
     // A failed removal must not replace the command's exit code.
     if needs_temporary
         && let Err(error) = fs::remove_dir_all(&temporary)
@@ -105,6 +108,7 @@ pub(crate) fn run(args: DevArgs, context: &Context, out: &mut impl Write) -> any
     {
         context.note(&format!("can't remove {}: {error}", temporary.display()));
     }
+
     served?;
     match code? {
         0 => Ok(Exit::Done),

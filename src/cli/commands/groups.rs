@@ -28,6 +28,7 @@ pub(crate) fn run(
 ) -> anyhow::Result<Exit> {
     check(&args.command)?;
     let target = args.server_mut().target(&context.root)?;
+
     match args.command {
         GroupsCommand::List { pattern, sort, .. } => {
             let mut groups = target.groups()?;
@@ -87,6 +88,7 @@ fn reset(
     let options = ResetOptions { to: *to, partition: *partition, dry_run: !yes, force: *force };
     let reset = target.reset_group(name, topic, options);
     let reset = reset.map_err(|failure| advise(warn_of_shift(failure, options), name))?;
+
     let place = &target.place();
     if context.is_json() {
         let document = ResetDocument::of(name, topic.as_str(), options.dry_run, &reset);
@@ -94,6 +96,7 @@ fn reset(
     } else {
         report::reset(&reset, out)?;
     }
+
     note_limits(&reset, *to, context);
     if options.dry_run && reset.n_members > 0 && !force {
         let members = counted(reset.n_members, "member");

@@ -37,6 +37,7 @@ pub(crate) fn run(
         }
         _ => {}
     }
+
     let target = args.server_mut().target(&context.root)?;
     match &args.command {
         LogsCommand::List { .. } => {

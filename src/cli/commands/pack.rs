@@ -71,6 +71,7 @@ pub(crate) fn run(
     }
     log_dir::check_complete(&context.root)?;
     let logs = LogSet::open(&context.root, LogConfig::default()).map_err(advise)?;
+
     let packer = Packer { catalog: &reader, flags: &args.packing, context };
     let catalog = logs.list()?;
     let options = |log: &LogEntry| packer.options(&catalog, log);
@@ -83,11 +84,13 @@ pub(crate) fn run(
         let hint = "add --compress, or choose a log's settings: `proglog logs set NAME --compact --compress`";
         return Err(Failure::usage("no log is to be compressed or compacted").hint(hint).into());
     }
+
     let mut exits = Vec::new();
     for entry in named {
         let packed = logs.get_unsettled(&entry.name).and_then(|it| packer.pack(&it, &entry.name));
         exits.push(report(&entry.name, packed, context, out)?);
     }
+
     // The default log takes the same lock.
     drop(logs);
     for entry in default.into_iter().filter(|_| log_dir::is_log(&context.root)) {

@@ -62,9 +62,11 @@ pub(crate) fn run(
     let decoder = decoder.map(Arc::new);
     args.decoder.clone_from(&decoder);
     unused_flags::note(&args, context);
+
     let mut out = RecordOutput::new(out, args.format.as_ref(), args.delimiter.unwrap_or(b'\n'));
     let hints = Hints::start(&args, context, Arc::clone(&out.has_written));
     let exit = read(args, context, &mut out)?;
+
     if let Some(hints) = hints {
         hints.give();
     }
@@ -178,6 +180,7 @@ fn print(
     if let Some(address) = &args.server.server {
         return server::print(address, &args, format, context, out);
     }
+
     let log = LogReader::open(&context.dir)?;
     if !args.follow {
         log_dir::check(&log, &context.dir)?;
@@ -185,12 +188,14 @@ fn print(
         let dir = context.dir.display();
         context.note(&format!("{dir} is empty: waiting for a log to be started in it"));
     }
+
     let now_us = now_us();
     let range = resolve_in_directory(args.offset, &log, log.first_readable(), now_us)
         .map_err(|error| advise(&error))?;
     let mut scan = log.scan(range.from)?;
     let mut printer = printer(&args, format, context, out, (range, log.stable_offset()));
     printer.start_time_us = start_time(args.offset, now_us);
+
     let printed = if args.follow {
         follow::follow(&log, &mut scan, &mut printer)
     } else {
@@ -198,6 +203,7 @@ fn print(
     };
     printer.progress.finish_and_clear();
     printed?;
+
     if args.ends_at_stable_offset() {
         printer.note_stop(log.stop());
     }
@@ -220,6 +226,7 @@ fn print_latest<W: Write>(
         true => LogEntry::default(),
         false => target.logs(Some(&context.log))?.remove(0),
     };
+
     let render = |record: &RecordRef<'_>, _: u32, text: &mut Vec<u8>| {
         render(&args, &format, record, None, text)
     };
@@ -227,6 +234,7 @@ fn print_latest<W: Write>(
     let end = latest.scan(&target, &log)?;
     let has_skipped = latest.has_skipped;
     let n_printed = latest.print(out)?;
+
     let mut exit = Exit::Done;
     if args.follow {
         let count = args.count.map(|count| count - n_printed);

@@ -98,6 +98,7 @@ pub(crate) fn run(
         let message = "--accept-loss is for --include-deleted, or for a backup in a bucket";
         return Err(Failure::usage(message).into());
     }
+
     let from = &home::directory(from);
     let choice = source::Choice {
         topics: &[],
@@ -113,12 +114,14 @@ pub(crate) fn run(
             target.logs(None)?.iter().try_for_each(|log| source::check_keys(&target, log));
         Ok(target)
     };
+
     backup::restore(from, open, args.compress, context, out).map_err(|error| {
         match error.downcast() {
             Ok(failure) => explain(failure, from, &context.root).into(),
             Err(error) => error,
         }
     })?;
+
     note_restored_retention(context);
     rescue::check_intact(from).and(has_all_keys).map_err(|failure| failure.about(from))?;
     context.note(&format!(

@@ -115,6 +115,7 @@ fn start(
     let peer_address = node.as_ref().map(ClusterNode::peer_address).transpose()?;
     let peers = node.as_ref().zip(peer_address.as_ref());
     let peers = peers.map(|(node, address)| node.look_up(address, args.insecure)).transpose()?;
+
     let parts = unused_flags::Parts {
         has_bucket: bucket.is_some(),
         has_cluster: node.is_some(),
@@ -125,8 +126,10 @@ fn start(
     if args.check_config {
         return check_config::run(&args.log, &args.settings, context, out);
     }
+
     log_dir::check_complete(&context.dir)?;
     unfinished_copy::check_all(&context.dir)?;
+
     let notifier = if embedding.is_some() { Notifier::default() } else { Notifier::from_env() };
     let n_waiting =
         if args.security.has_custom_model() { config.max_connections * n_interfaces } else { 0 };
@@ -142,6 +145,7 @@ fn start(
         let startup = Startup { ports, extra, config, disk, node, bucket, embedding };
         serve(startup, &args, context, &notifier, out).await
     });
+
     // Don't wait for reads that hang on a stalled disk.
     runtime.shutdown_background();
     served
@@ -174,6 +178,7 @@ async fn serve(
         }
         None => watch_signals(&config.protection, notifier)?,
     };
+
     let metrics = Arc::new(Metrics::new());
     watch(&metrics, &config.protection);
     let progress = ProgressNote::default();
@@ -185,10 +190,12 @@ async fn serve(
         Server::<LocalLog>::of_registry(Arc::clone(&logs), config)
             .with_metrics(Arc::clone(&metrics))
     };
+
     let addresses = BoundAddresses::of(&ports, &vitals)?;
     let node = node.zip(ports.peers.take());
     let opening = Opening { args, context, ports: &ports, metrics: &metrics, progress: &progress };
     let opener = opening.opener(disk, node, bucket, vitals);
+
     let probes = ports.probes.map(|listener| {
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
         ProbePort::start(server(config), listener, shutdown.clone())
@@ -200,6 +207,7 @@ async fn serve(
     tokio::spawn(notifier.clone().watchdog());
     tracing::info!(target: LIFECYCLE, "proglog {} is starting", env!("CARGO_PKG_VERSION"));
     tracing::info!("listening, {addresses}; opening the log");
+
     let mut open = None;
     let mut tasks = Tasks::default();
     let start = async {
@@ -224,6 +232,7 @@ async fn serve(
     if started.is_err() {
         trigger.request();
     }
+
     let served = serving.stop(shutdown, open.as_ref(), notifier, args.grace).await;
     let closed = close(open.as_ref(), tasks).await;
     if let Some(probes) = probes {
@@ -321,6 +330,7 @@ impl Opening<'_> {
         let packing = Packing { is_eager: args.dev.is_some(), ..args.packer.to_packing() };
         let limits =
             LocalLogSetConfig { packing, ..args.logs.to_config(retention, file_limit::raise()) };
+
         match node {
             Some((node, listener)) => {
                 let advertised = args.listen.advertised(ports);

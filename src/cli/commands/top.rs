@@ -129,6 +129,7 @@ pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> any
         Err(failure) if failure.code != STARTING => return Err(failure.into()),
         first => first,
     });
+
     let others =
         context.log.is_default().then(|| named_log::mention(source.n_named(context))).flatten();
     view.subtitle = match (&others, context.log.is_default()) {
@@ -136,6 +137,7 @@ pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> any
         (None, true) => String::new(),
         (None, false) => format!(", log {}", context.log),
     };
+
     let stopping = stop_flag()?;
     let samples = sampler::start(source, args.interval)?;
     let is_dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");

@@ -32,6 +32,7 @@ pub(crate) fn run(
 ) -> anyhow::Result<Exit> {
     check(&args.command)?;
     let target = args.server_mut().target(&context.root)?;
+
     match &args.command {
         TopicsCommand::List { pattern, sort, .. } => {
             let mut topics = target.topics()?;

@@ -107,6 +107,7 @@ fn print(
 ) -> io::Result<()> {
     let Removal { records, lowest: Offset(lowest), .. } = *removal;
     let amount = counted(records, removal.unit());
+
     match removal.segments {
         Some(RemovedSegments { count: segments, bytes }) => {
             let amount =

@@ -92,6 +92,7 @@ impl Guess {
         if words.first().and_then(|word| line::value_of(&["-N"], word.to_str()?)).is_some() {
             words.insert(0, "read".into());
         }
+
         let mut rest = words.iter().map(OsString::as_os_str);
         let typed = loop {
             let word = rest.next()?;
@@ -100,6 +101,7 @@ impl Guess {
             }
             guess.take_flag(word, &mut rest, &[root], "", "")?;
         };
+
         if typed == "version" {
             return Some(Guess { words: vec!["--version".into()], is_safe: true, ..guess });
         }
@@ -120,6 +122,7 @@ impl Guess {
         if FILTERS.contains(&typed) {
             return Some(guess.filtered(typed, rest));
         }
+
         let known = SUBCOMMANDS.iter().find(|(names, ..)| names.contains(&typed));
         let (real, defaults) = known.map_or((typed, &[][..]), |(_, real, flags)| (real, flags));
         let subcommand = root.find_subcommand(real)?;
@@ -129,6 +132,7 @@ impl Guess {
             guess.words.push(help.into());
             return Some(Guess { is_safe: true, ..guess });
         }
+
         guess.is_safe = READERS.contains(&real);
         while let Some(word) = rest.next() {
             if guess.take_flag(word, &mut rest, &[subcommand, root], typed, real).is_none()
@@ -141,6 +145,7 @@ impl Guess {
         guess.is_safe &= !(typed == "consume" && names_log && guess.has("-g", "-g"));
         // A read with a group commits.
         guess.is_safe &= !guess.has("--group", "--group");
+
         for (long, short, value) in defaults {
             if !guess.has(long, short) {
                 guess.words.push(long.into());
@@ -225,6 +230,7 @@ impl Guess {
             self.set(flag.3, OsStr::new(&flag.4(&value)));
             return Some(());
         }
+
         if real == "append"
             && let Some(attached) = line::value_of(&RECORD_FLAGS, text)
         {
@@ -232,6 +238,7 @@ impl Guess {
                 .push(attached.map_or_else(|| rest.next(), |value| Some(value.as_ref()))?.into());
             return Some(());
         }
+
         let has_value = next_is_value(text, commands)?;
         let next = rest.clone().next().and_then(OsStr::to_str).filter(|_| has_value);
         if typed == "read"

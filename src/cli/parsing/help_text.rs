@@ -121,6 +121,7 @@ pub(crate) fn to_roff(notes: &str) -> Roff {
     let mut roff = Roff::new();
     let mut has_commands = false;
     let mut has_terms = false;
+
     for part in parts(notes) {
         let is_command = matches!(&part, Part::Row { about, .. } if about.is_empty());
         if is_command && has_terms {
@@ -132,6 +133,7 @@ pub(crate) fn to_roff(notes: &str) -> Roff {
         }
         has_commands = is_command;
         has_terms = !is_command && matches!(&part, Part::Row { .. });
+
         match part {
             Part::Gap => {}
             Part::Paragraph(text) => {
@@ -147,6 +149,7 @@ pub(crate) fn to_roff(notes: &str) -> Roff {
             }
         }
     }
+
     if has_commands {
         roff.control("fi", []);
     }

@@ -34,6 +34,7 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
     let has_leaves = ["bench", "logs", "topics", "cursors", "groups", "transactions"];
     let leaf = subcommand.subcommand().filter(|_| has_leaves.contains(&name));
     let matches = leaf.map_or(subcommand, |(_, matches)| matches);
+
     let source = |id: &str| {
         let is_there = matches.ids().any(|known| known.as_str() == id);
         if is_there { matches.value_source(id) } else { None }
@@ -41,6 +42,7 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
     let is_said = |id: &&str| source(id) == Some(ValueSource::CommandLine);
     let has_server = source("server").is_some();
     let has_http = source("http").is_some();
+
     let target = match (is_said(&"server"), is_said(&"http")) {
         (true, true) => {
             return Err(
@@ -56,6 +58,7 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
         }
         (false, false) => LogTarget::AsNamed,
     };
+
     let server = if has_http && target != LogTarget::Server { "http" } else { "server" };
     let conflicting: &[&str] = match name {
         "bench" => &OF_A_LOCAL_BENCH,

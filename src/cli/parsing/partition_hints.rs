@@ -28,6 +28,7 @@ pub(crate) fn hint(
     let number: u32 = number.parse().ok()?;
     let logs = target.logs_covered_by(&topic).ok()?;
     let describe = context.complete(&format!("`proglog topics describe {topic}` shows"));
+
     let Some(log) = logs.iter().find(|log| log.name.partition_number() == number) else {
         let last = logs.last()?.name.partition_number();
         // The usual hint says how to create a log: one that fills a hole, `app-2` beside `app`, or `events-2026`.
@@ -39,6 +40,7 @@ pub(crate) fn hint(
             format!("topic {topic} has {partitions}, counted from 0; {describe} the log of each")
         });
     };
+
     let fact = format!("partition {number} of topic {topic} is the log {}", log.name);
     let command = corrected(words, name, &log.name);
     Some(match command.filter(|command| root.try_get_matches_from(command).is_ok()) {

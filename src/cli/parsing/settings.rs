@@ -105,6 +105,7 @@ impl ConfigReader<'_> {
                 command = command.mut_subcommand(name, |_| subcommand);
                 continue;
             }
+
             let Some(arg) = find_arg(&command, name) else {
                 return Err(self.unknown(&command, key.span(), name, subcommands));
             };
@@ -138,6 +139,7 @@ impl ConfigReader<'_> {
             );
             return Err(self.bad(value.span(), name, subcommands, &reason));
         }
+
         let mut values = Vec::new();
         for value in list {
             let text = scalar(arg, value.get_ref()).and_then(|text| home::expanded(arg, text));
@@ -164,6 +166,7 @@ impl ConfigReader<'_> {
         if !arg.get_action().takes_values() {
             return None;
         }
+
         let words = std::iter::once("proglog".to_owned())
             .chain(subcommands.iter().cloned())
             .chain([format!("--{name}={text}")]);
@@ -175,6 +178,7 @@ impl ConfigReader<'_> {
         if blamed.split([' ', '=', '[']).next()?.strip_prefix("--") != Some(name) {
             return None;
         }
+
         match error.kind() {
             ErrorKind::ValueValidation => Some(
                 std::error::Error::source(&error).map_or_else(String::new, ToString::to_string),

@@ -199,6 +199,7 @@ fn instead_of_file(path: &Path) -> String {
 fn fields(error: &LogError) -> Map<String, Value> {
     let mut fields: Map<String, Value> =
         error.numbers().into_iter().map(|(name, number)| (name.into(), number.into())).collect();
+
     let mut add = |name: &str, value: Value| fields.insert(name.into(), value);
     match error {
         LogError::Corrupt(corruption) => {

@@ -123,6 +123,7 @@ fn subscriber(
             diagnostics.json().with_writer(writer.with_filter(is_shown)).boxed()
         }
     };
+
     // A layer that is `None` counts as one that wants everything. Without a filter over both layers, each request would
     // create spans that nobody takes.
     let spans = if traces.is_some() { LevelFilter::TRACE } else { LevelFilter::OFF };

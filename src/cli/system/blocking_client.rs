@@ -46,6 +46,7 @@ impl BlockingClient {
         let retry = RetryConfig { total: retry_for, ..config.retry.clone() };
         let mut server = BlockingClient::lazy(address, config)?;
         server.client = server.client.log(log);
+
         let hasty = server.client.with_retry(retry);
         let mut response = server.block_on(hasty.status(times));
         // The node that was reached may have stopped just then, while the others run.
@@ -60,6 +61,7 @@ impl BlockingClient {
         {
             response = server.block_on(server.client.status(times));
         }
+
         if let Err(error) = &response
             && !matches!(error, ClientError::Refused(_))
         {

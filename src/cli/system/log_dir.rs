@@ -100,6 +100,7 @@ pub(crate) fn failure(dir: &Path) -> Failure {
     {
         return Failure::from(&error);
     }
+
     let name = dir.display();
     let (message, hint) = match (logs_below(dir).as_slice(), n_other_files(dir)) {
         ([], 0) => (

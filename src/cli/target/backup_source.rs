@@ -93,12 +93,14 @@ impl Source for Target {
         let end = bounds.append_offset;
         // Evicted records aren't removed, so a copy must neither skip nor prune them.
         let start = entry.eviction.first_retained(bounds.offsets.start.max(trimmed_to).min(end));
+
         let unfinished = match self {
             Target::Directory(dir) => dir.check_copied(log, end).err(),
             #[cfg(feature = "program")]
             Target::Server(_) => None,
         };
         let damage = unfinished.or(bounds.damage).map(BackupError::from);
+
         let start = self.undeleted_start(log).unwrap_or(entry.without_deleted(start..end).start);
         let deleted_to = entry.deleted_to.max(log.deleted_to);
         let removed_to = bounds.first_lost.map_or(start, |lost| lost.max(deleted_to).min(start));

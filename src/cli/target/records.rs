@@ -91,6 +91,7 @@ impl Target {
                 let damage = damage.map(|damage| LogError::Corrupt(damage).into());
                 let offsets = reader.first_readable()..reader.stable_offset();
                 let stop = reader.stop();
+
                 // The loss of records that a client has deleted is none.
                 let deleted_to = || dir.entry(&log.name).unwrap_or_default().deleted_to;
                 let lost = reader.lost_start()?.filter(|lost| lost.end > deleted_to());
@@ -131,6 +132,7 @@ impl Target {
                 let reader = dir.reader(log)?;
                 let offset = range.start;
                 let frames = reader.frames_as(range, form)?;
+
                 // A node's packs leave out truncated records, which a copy must not take for compacted ones.
                 let lowest = if frames.begin_with(offset) {
                     offset

@@ -55,6 +55,7 @@ impl Target {
                 let ended = scan_files(&mut scan, request, take, &mut scanned);
                 let lost = scan.take_lost().into_iter();
                 scanned.gaps.extend(lost.map(|offsets| Gap { offsets, damage: None }));
+
                 let ends_early =
                     |stop: &ReadStop| ended.as_ref().is_ok_and(|next| stop.offset() < *next);
                 scanned.stop = reader.stop().filter(ends_early);
@@ -66,6 +67,7 @@ impl Target {
                 server.call(scan_server(server.of(log), request, take, &mut scanned))
             }
         };
+
         match ended {
             Ok(next) => Ok(Scanned { next, ..scanned }),
             Err(failure) if scanned.next == request.offsets.start => Err(failure),
@@ -98,6 +100,7 @@ fn scan_files(
             }
             Some(Err(error)) => return Err(error),
         }
+
         let mut is_full = false;
         scan.take_run(end, |record| {
             if request.filter.is_none_or(|filter| filter.matches(record)) {

@@ -161,6 +161,7 @@ impl Truncation {
         let counted = counted_for_hold(segments.to_vec(), self.hold_bytes, sizes)?;
         let held = held_before(&counted, self.before, hold, self.hold_bytes);
         let end = entry.numbers.stable_limit().map_or(held, |stable| stable.min(held));
+
         let last_removed =
             segments.iter().rfind(|it| it.base_offset < end && it.next_offset <= end);
         if let Some(hold) = hold
@@ -177,6 +178,7 @@ impl Truncation {
                 "a cursor holds the records from offset {hold} on; `proglog cursors list` shows it"
             ));
         }
+
         let Some(stable) = entry.numbers.stable_limit().filter(|stable| *stable < held) else {
             return Ok(held);
         };
@@ -203,6 +205,7 @@ impl Truncation {
             dir.locked()?.list()?.find(name, Some(*id)).map_err(LogError::from)?;
         }
         recovery_notes::print(context, log.recovery());
+
         let segments = log.segments();
         let trimmed = self.check(&(log.first_readable()..log.append_offset())).and_then(|()| {
             let before = self.unheld(dir, name, &segments, context)?;
@@ -217,6 +220,7 @@ impl Truncation {
             Ok(Removal::between(&segments, log.trim(before)?)
                 .with_evicted(&entry, eviction, &segments))
         });
+
         let closed = log.close();
         let removal = trimmed?;
         closed?;

@@ -167,6 +167,7 @@ impl AppendArgs {
             let hint = r#"leave out -Z, and write a null value as "value":null"#;
             return Err(Failure::usage("-Z is not for --format json").hint(hint));
         }
+
         if let Some(topic) =
             self.topic.as_ref().filter(|_| self.expect_offset.or(self.first_offset).is_some())
         {
@@ -180,6 +181,7 @@ impl AppendArgs {
                 Failure::usage("the default log has no partitions").hint("leave out --topic")
             );
         }
+
         match self.first_offset {
             Some(_) if self.server.server.is_some() => {
                 Err(Failure::usage("--first-offset is for a directory, not for a server"))

@@ -47,6 +47,7 @@ pub(super) fn append(
         Err(error) if error.code() == PERMISSION_DENIED => None,
         Err(error) => return Err(Failure::from(&error).into()),
     };
+
     let newest_us = status.as_ref().and_then(|status| status.log.ends.last_timestamp_us);
     let mut target = Target {
         sink: &ServerLog { server: &server, name: &name, newest_us },
@@ -66,6 +67,7 @@ pub(super) fn append(
         check_ready(status, args.expect_offset)?;
         target.next_offset = Some(status.append_offset);
     }
+
     append_all(args, inputs, target, context, out)
 }
 

@@ -126,8 +126,10 @@ impl KafkaRun {
         let backup = &open_backup(path, options, Offset(0)).map_err(failed)?;
         let session = run.session(backup, path, options);
         let mut pass = KafkaPass::new(session, lanes, source, self.follows).map_err(failed)?;
+
         let result =
             run.repeat(session, |is_first, outcome| pass.run(is_first, outcome), self.follows, out);
+
         let stopped = run.signals.check();
         let is_stopped = stopped.is_err();
         // A closed standard output counts as success, so it must not hide that the copy isn't final.
@@ -140,6 +142,7 @@ impl KafkaRun {
         if !pass.has_finished_once || (is_stopped && !self.follows) {
             return result;
         }
+
         let comparison = match self.compare(&pass, lanes, is_stopped).map_err(failed) {
             Ok(comparison) => comparison,
             Err(failure) if checks_final => return Err(failure.into()),
@@ -151,6 +154,7 @@ impl KafkaRun {
                 return result;
             }
         };
+
         let printed = kafka_summary::print(&comparison, run.context, out);
         if checks_final {
             final_check::note_left_out(&session).map_err(failed)?;

@@ -27,6 +27,7 @@ pub(super) fn print(
                  Kafka has deleted. A run with --prune --final removes them"
             ));
     }
+
     if context.is_json() {
         let topics = comparison.topics.iter().map(|(name, topic)| topic_document(name, topic));
         let groups = Vec::from_iter(comparison.groups.iter().map(group_document));
@@ -36,6 +37,7 @@ pub(super) fn print(
         }
         return print_json(out, &json!({ "summary": summary }));
     }
+
     writeln!(out)?;
     let headings = ["TOPIC", " PARTITIONS", " END IN KAFKA", " END IN COPY", "STATE"];
     print_table(
@@ -43,6 +45,7 @@ pub(super) fn print(
         headings,
         comparison.topics.iter().map(|(name, topic)| topic_row(name, topic)),
     )?;
+
     if comparison.groups.is_empty() {
         return Ok(());
     }

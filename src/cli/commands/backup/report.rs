@@ -35,6 +35,7 @@ pub(super) fn print_log(log: &Copied, context: &Context, out: &mut impl Write) -
         }
         return print_json(out, &document);
     }
+
     let Some(offsets) = offsets else {
         let fate = if set_aside.is_some() {
             "set aside, because its topic was deleted and created again"
@@ -43,6 +44,7 @@ pub(super) fn print_log(log: &Copied, context: &Context, out: &mut impl Write) -
         };
         return writeln!(out, "{name}: {fate}").and_then(|()| out.flush());
     };
+
     write!(out, "{name}: {} copied", counted(*n_copied, "record"))?;
     for (n_records, what) in [(n_lost, "marked as lost"), (n_pruned, "pruned")] {
         if *n_records > 0 {

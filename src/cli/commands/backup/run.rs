@@ -74,6 +74,7 @@ impl<'a> Run<'a> {
         let mut previous_failures = Vec::new();
         let mut is_first = true;
         let mut warned = BTreeSet::new();
+
         loop {
             let mut outcome = Outcome::default();
             let paused = if is_first { Ok(()) } else { self.signals.sleep(PAUSE) };
@@ -84,6 +85,7 @@ impl<'a> Run<'a> {
                     session.backup.close().map_err(|error| Failure::from(error).about(session.path))
                 });
             }
+
             report::warn_of_uncompared(&outcome, &mut warned);
             report::warn_of_lost_deletes(&outcome);
             report::warn_of_missing_ids(&outcome, &previous);
@@ -96,6 +98,7 @@ impl<'a> Run<'a> {
                 Ok(()) => changed.try_for_each(|log| report::print_log(log, context, out)),
                 Err(_) => Ok(()),
             };
+
             let mut failures = Vec::from_iter(outcome.failures.iter().map(Failure::from));
             if follows && ended.is_ok() && printed.is_ok() && outcome.may_continue() {
                 report::print_failures(&failures, &previous_failures, context);
@@ -104,6 +107,7 @@ impl<'a> Run<'a> {
                 is_first = false;
                 continue;
             }
+
             // A signal or a closed standard output may lead to exit code 0. If a log has failed, return that failure
             // instead, so that the exit code shows it.
             let failure = match ended {

@@ -23,6 +23,7 @@ pub(super) fn status(
     if context.is_json() {
         return print_json(out, status).map(|()| exit);
     }
+
     let state = match status {
         BucketStatus { fenced: true, .. } => "fenced".to_owned(),
         BucketStatus { age_seconds: 0, cut_time: Some(_), .. } => {
@@ -38,6 +39,7 @@ pub(super) fn status(
         ("waiting", binary_bytes(status.waiting_bytes)),
         ("eviction", if status.evicts { "on" } else { "off" }.to_owned()),
     ];
+
     for (name, value) in
         rows.into_iter().chain(status.problems.iter().map(|it| ("problem", it.clone())))
     {
@@ -89,17 +91,20 @@ pub(super) fn verified(
     } else {
         (Exit::Done, "sound")
     };
+
     let mut saved = Vec::from_iter(root.manifests().map(|it| it.cut_us).filter(|time| *time > 0));
     saved.sort_unstable();
     saved.dedup();
     let saved = Vec::from_iter(saved.into_iter().map(display_time));
     let time = display_time(manifest.cut_us);
     let lowest = |name: &LogName, copy: &BucketCopy| copy.start.max(catalog.deleted_to(name));
+
     if context.is_json() {
         let logs = logs.iter().map(|(name, log)| json!({"log": name.as_str(), "lowest_offset": lowest(name, &log.copy).0, "next_offset": log.copy.end.0}));
         let document = json!({"time": time, "logs": Vec::from_iter(logs), "saved": saved, "problems": problems});
         return print_json(out, &document).map(|()| exit);
     }
+
     let rows = logs.iter().map(|(name, log)| {
         let packed_bytes = binary_bytes(log.copy.packs.iter().map(|pack| pack.info.n_bytes).sum());
         [

@@ -30,15 +30,18 @@ pub(super) fn run(args: &InitArgs) -> anyhow::Result<CertificateReport> {
     pair.check_free().map_err(|failure| {
         failure.hint("a CA is never replaced: create another one with --out DIR")
     })?;
+
     let period = Period::from_now(args.days);
     let mut params = params(SUBJECT);
     period.set(&mut params);
     // Path length 0: no intermediate CAs.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+
     let key = KeyPair::generate()?;
     let certificate = params.self_signed(&key)?;
     pair.write(&certificate.pem(), &key.serialize_pem())?;
+
     let out = match dir.to_str() {
         Some("certs") => String::new(),
         _ => format!(" --out {}", word(dir)),

@@ -51,6 +51,7 @@ pub(super) fn run(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
     let name = if args.peer { &cn } else { "server" };
     let pair = CertificateFiles::new(dir, name).replacing(args.force);
     pair.check_free().map_err(|failure| failure.hint("--force replaces it"))?;
+
     let ca = Ca::load(dir)?;
     let hosts = CertificateParams::new(args.names.clone())?;
     let mut subject = params(&cn);
@@ -60,6 +61,7 @@ pub(super) fn run(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
     let purposes = if args.peer { &purposes[..] } else { &purposes[..1] };
     let issued = ca.issue(subject, purposes, args.days)?;
     pair.write(&issued.certificate, &issued.key)?;
+
     let peer = if args.peer { "peer-" } else { "" };
     let ca_flag = if args.peer { "--peer-tls-ca" } else { "--tls-client-ca" };
     let next = format!(

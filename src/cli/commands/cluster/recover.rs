@@ -59,6 +59,7 @@ pub(super) fn run(
         let hint = format!("add --accept-loss to accept {LOSS}");
         return Err(Failure::usage("--yes needs --accept-loss").hint(hint).into());
     }
+
     let dir = &context.dir;
     let found = with_progress(context, |progress| StoppedServer::verified(dir, progress));
     let found = found.map_err(|error| explain(&error, dir))?;
@@ -67,6 +68,7 @@ pub(super) fn run(
         let message = "the node isn't in the membership that it has stored, so it has no name";
         return Err(Failure::usage(message).hint("name it with --node-name").into());
     }
+
     if !context.is_json() {
         print(&found, &context.dir, out)?;
     }
@@ -75,6 +77,7 @@ pub(super) fn run(
         false => None,
     };
     let recovered = recovered.transpose().map_err(|error| explain(&error, dir))?;
+
     if context.is_json() {
         print_json(out, &to_json(&found, recovered.as_ref()))?;
         return Ok(Exit::Done);

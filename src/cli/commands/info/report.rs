@@ -104,6 +104,7 @@ impl Info {
         let dir = &context.dir;
         let log = logs.read_at(dir)?;
         log_dir::check(&log, dir)?;
+
         let stable = log.stable_offset();
         // A log can be shown without its catalog.
         let entry = logs.load().ok().and_then(|catalog| catalog.get(&context.log).ok().cloned());
@@ -114,10 +115,12 @@ impl Info {
         let ends = log.ends()?;
         let recovery = log.recovery();
         let packs = log.pack_status_from(start);
+
         // A node's files may all be valid although some are missing, such as its newest segment.
         let has_lost_data =
             recovery.damage.is_empty() && !log.has_writer() && MemberLog::has_lost_data(dir, logs)?;
         let n_other_faults = u64::from(has_lost_data) + u64::from(log.outcomes_damage().is_some());
+
         Ok(Info {
             dir: Some(dir.display().to_string()),
             server: None,
@@ -168,6 +171,7 @@ impl Info {
             ("state", self.state_sentence()),
             ("writer", if self.writer { "at work" } else { "none" }.to_owned()),
         ];
+
         let log = self.log.clone().map(|name| ("log", name));
         let others = named_log::mention(self.other_logs).map(|text| ("other logs", text));
         let serving = self.serving.iter().flat_map(Serving::rows);
@@ -177,6 +181,7 @@ impl Info {
         let settings = self.applied_settings.iter().flat_map(AppliedSettings::rows);
         let rows = rows.into_iter().chain(settings).chain(limit).chain(backlog);
         let head = [place].into_iter().chain(log).chain(self.offset_rows());
+
         for (name, value) in head.chain(rows).chain(serving).chain(rollback).chain(others) {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
         }

@@ -26,6 +26,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         NO_LEADER | TAKES_NO_PART | "catching_up" => Failure::from(&error).hint(UNCONFIRMED_HINT),
         _ => Failure::from(&error),
     })?;
+
     // With several addresses, the one that responded.
     let responder = server.block_on(server.client.server());
     // A server of version 0.1.0 lists none.
@@ -36,6 +37,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         let flags = server.block_on(server.client.server_settings(log)).unwrap_or_default();
         AppliedSettings::of(summary.settings, flags)
     });
+
     let summary = summary.unwrap_or_default();
     let info = Info {
         other_logs,

@@ -62,6 +62,7 @@ pub(super) fn read(
         _ => Target::directory(&context.root),
     };
     let log = target.log_for_cursors(&context.log)?;
+
     let cursor = target.cursors(&log, Some(name))?.pop().map(|status| status.cursor);
     // Each run would deliver the same records, and only then fail to move the cursor.
     cursor.iter().try_for_each(|cursor| target.check_movable(&log, cursor))?;
@@ -70,11 +71,13 @@ pub(super) fn read(
         let command = format!("proglog cursors set {} OFFSET", quoted(name.as_ref()));
         note_overridden_start(args, &format!("the cursor {name}"), &command, context);
     }
+
     // The start of `--offset` may be gone by now.
     let range = target
         .resolve(&log, if stored.is_some() { without_start(args.offset) } else { args.offset })?;
     let range = ReadRange { from: stored.unwrap_or(range.from), ..range };
     let start_time_us = start_time(args.offset, now_us()).filter(|_| stored.is_none());
+
     let mut consumer = Consumer {
         name,
         args,
@@ -91,6 +94,7 @@ pub(super) fn read(
     };
     // After a failure the next run has to start here, too, wherever `--offset` points by then.
     consumer.commit()?;
+
     let stopping = if args.follow { stop_flag()? } else { Default::default() };
     consumer.step(&stopping, out)?;
     while args.follow && consumer.wait(&stopping)? {
@@ -158,9 +162,11 @@ impl Consumer<'_> {
             return failure(format!("{message}; the cursor stays where it was"))
                 .hint("the next run gets the same records again");
         };
+
         self.range.from = first;
         // The command's failure matters more. The hint's `--expect` notices if this one has failed.
         let _ = self.commit();
+
         let last = end.0 - 1;
         let (offsets, advice) = if first.0 == last {
             (format!("offset {first}"), format!("`{}` skips it", self.skip_command(first)))
@@ -216,6 +222,7 @@ impl Consumer<'_> {
         } else {
             out
         };
+
         let range = ReadRange { from: self.range.from, to: Some(end) };
         let mut printer =
             printer(self.args, self.format.clone(), self.context, &mut out, (range, end));
@@ -224,6 +231,7 @@ impl Consumer<'_> {
         let batch_records = if is_divisible { self.args.batch_records } else { None };
         printer.remaining = self.remaining.into_iter().chain(batch_records).min();
         printer.start_time_us = self.start_time_us;
+
         let printed = match &self.target {
             Target::Directory(dir) => dir
                 .reader(&self.log)?
@@ -234,6 +242,7 @@ impl Consumer<'_> {
             Target::Server(server) => super::server::print_range(server, self.args, &mut printer),
         };
         printer.progress.finish_and_clear();
+
         // Records at the end may be missing, so that nothing was printed for them.
         let is_at_end = printed.is_ok() && printer.remaining != Some(0);
         let end = self.reached(end)?.max(printer.position);

@@ -86,6 +86,7 @@ impl<'a> Consumer<'a> {
             let command = offsets.reset_command("--to OFFSET");
             note_overridden_start(args, &format!("the group {group}"), &command, merge.context);
         }
+
         // A partition that was added later is read from its start, even with `--offset end`.
         let spec = if offsets.is_empty() { args.offset } else { without_start(args.offset) };
         let mut partitions = topic::select(&topic, spec, now_us, merge)?;
@@ -97,6 +98,7 @@ impl<'a> Consumer<'a> {
                 );
             }
         }
+
         // After a failure the next run has to start here, too, wherever `--offset` points by then.
         offsets.commit(&partitions)?;
         offsets.claim_topic(&partitions[0])?;
@@ -135,6 +137,7 @@ impl<'a> Consumer<'a> {
                 out.write_all(text).map(|()| written.n_records < limit)
             })
         };
+
         let printed = if args.command.is_empty() {
             let printed = match print(out) {
                 // After a failed write it is unknown what was written.
@@ -152,6 +155,7 @@ impl<'a> Consumer<'a> {
             input.finish().map_err(|failure| self.command_failed(&failure, &written, merge))?;
             printed
         };
+
         self.offsets.commit(&self.partitions)?;
         self.remaining -= written.n_records;
         printed.map(|()| written.n_records == limit)
@@ -168,6 +172,7 @@ impl<'a> Consumer<'a> {
             Failure::new(Exit::Failed, "command_failed", message)
                 .hint(format!("the next run gets the same records again{advice}"))
         };
+
         // A signal may have reached the command, too, so no record is to blame.
         if !command.has_run || merge.stop.check().is_err() {
             return failure("", "");
@@ -176,6 +181,7 @@ impl<'a> Consumer<'a> {
             let input = format!(" with {} as its input", counted(written.n_records, "record"));
             return failure(&input, "; --batch-records 1 finds the one that fails");
         }
+
         let (index, offset) = written.last;
         let number = self.partitions[index].number();
         let skip =

@@ -167,6 +167,7 @@ impl Merge<'_> {
             skips_corrupt: self.skips_corrupt,
             max_bytes: share as u32,
         };
+
         let number = log.name.partition_number();
         let mut rendered = Ok(true);
         let scanned = self.target.scan(log, &request, &mut |record| {
@@ -194,10 +195,12 @@ impl Merge<'_> {
         rendered?;
         buffer.text.shrink_to_fit();
         buffer.records.shrink_to_fit();
+
         let n_scanned = scanned.next.since(unread.start).max(1);
         let n_fitting =
             n_scanned.saturating_mul(share as u64 * 3 / 4) / buffer.n_bytes().max(1) as u64;
         *step = n_fitting.clamp(1, n_scanned.saturating_mul(MAX_STEP_GROWTH));
+
         unread.start = scanned.next;
         if scanned.stop.is_some() {
             note_stop(self.context, &log.name, scanned.stop);

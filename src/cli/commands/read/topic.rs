@@ -56,12 +56,14 @@ pub(super) fn with_merge(
             .hint(hint)
             .into());
     }
+
     let stop = &if args.follow { Stop::watch()? } else { Stop::default() };
     let target =
         &mut args.server.lasting_target(&context.root, name, args.follow, stop)?.keeping_readers();
     if args.only_prints() {
         target.ignore_damaged_catalog();
     }
+
     let render = |record: &RecordRef<'_>, partition: u32, text: &mut Vec<u8>| {
         render(args, format, record, Some(partition), text)
     };
@@ -76,6 +78,7 @@ pub(super) fn with_merge(
         skips_corrupt: args.skip_corrupt,
         has_skipped: false,
     };
+
     if let Err(error) = read(&mut merge, now_us)
         && error.downcast_ref::<Failure>().is_none_or(|failure| failure.code != "interrupted")
     {
@@ -94,6 +97,7 @@ fn print_merged(
     let mut topic = describe(name, merge)?;
     let mut partitions = select(&topic, args.offset, now_us, merge)?;
     let mut remaining = args.count.unwrap_or(u64::MAX);
+
     if args.latest {
         let mut latest = Latest::new(args, merge.context, merge.render);
         for partition in &mut partitions {
@@ -105,10 +109,12 @@ fn print_merged(
         merge.has_skipped = latest.has_skipped;
         remaining -= latest.print(out)?;
     }
+
     let follows = !args.ends_at_stable_offset();
     if follows {
         prepare_to_follow(&mut partitions, merge.target)?;
     }
+
     while remaining > 0 {
         merge.run(&mut partitions, |_, _, text| {
             out.write_all(text)?;

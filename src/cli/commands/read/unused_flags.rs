@@ -15,6 +15,7 @@ pub(super) fn note(args: &ReadArgs, context: &Context) {
         context
             .note("-v means --verbose, so the matches are printed; --invert-match leaves them out");
     }
+
     if args.chomp && args.cursor.is_some() && args.command.is_empty() {
         typed.note_no_effect(
             &["--batch-records"],
@@ -22,6 +23,7 @@ pub(super) fn note(args: &ReadArgs, context: &Context) {
             context,
         );
     }
+
     if matches!(&args.format, Some(RecordFormat::Template(it)) if it.has_size_without_value()) {
         context.note("%s prints the size of the value, unlike in kcat; %v prints the value itself");
     }

@@ -107,6 +107,7 @@ impl Summary {
             }
             out.flush()?;
         }
+
         self.logs.push(repair);
         Ok(())
     }
@@ -321,6 +322,7 @@ impl<'a> StepDocument<'a> {
                 ("abort_transactions", Offset(0), Some(offset.0), None, None)
             }
         };
+
         let segment = segment.0;
         let loses_data = step.loses_data();
         let message = step.describe();

@@ -96,9 +96,11 @@ impl BucketArgs {
         if self.take_over && !self.yes {
             return Err(self.unconfirmed(url).into());
         }
+
         let bucket = self.credentials.open_patiently(url)?;
         let dir = &context.root;
         backup::prepare_restore(dir)?;
+
         local_time::note(context, self.at);
         let at_us = self.at.map(|at| at.to_micros(now_us()));
         let runtime = runtime()?;
@@ -115,11 +117,13 @@ impl BucketArgs {
             })?;
         restore.accepts_loss = accepts_loss;
         check_objects(&restore, &bucket.url)?;
+
         let bar = progress::of_records(context, "restoring", restore.n_records());
         let restored =
             runtime.block_on(restore.run(Arc::new(OsFileSystem), dir, compresses, &|n| bar.inc(n)));
         bar.finish_and_clear();
         restored?;
+
         let exit = report(&restore, context, out)?;
         note_restored_retention(context);
         let flag = if self.take_over { format!(" --bucket {}", bucket.url) } else { String::new() };

@@ -131,6 +131,7 @@ fn ask_for_id(
 ) -> Failure {
     let mut copies = Vec::from_iter(copies.iter().map(|it| (it, content_of(reader, it).ok())));
     copies.sort_by_key(|(copy, content)| (!copy.is_set_aside, content.map(|it| it.newest_us)));
+
     let mut lines = vec!["choose one of them:".to_owned()];
     let mut documents = Vec::new();
     for (copy, content) in copies {
@@ -152,6 +153,7 @@ fn ask_for_id(
         let dir = quoted(dir.as_os_str());
         format!("proglog -d {dir} read  # set aside without its settings, so it can only be read")
     }));
+
     let message = format!(
         "the backup has set aside a copy of {topic}, so --id has to name one of its copies"
     );

@@ -82,6 +82,7 @@ impl BoundAddresses {
         while is_stdout_full() {
             sleep(STDOUT_RETRY).await;
         }
+
         let dir = context.dir.display();
         let printed = if context.is_json() {
             let BoundAddresses {
@@ -111,6 +112,7 @@ impl BoundAddresses {
         } else {
             writeln!(out, "serving {dir}: {self}").and_then(|()| out.flush())
         };
+
         if let Err(error) = printed
             && error.kind() != io::ErrorKind::BrokenPipe
         {

@@ -116,6 +116,7 @@ impl ClusterArgs {
             let failure = is_of_a_cluster.then(|| no_cluster(dir, self.node_name.as_ref()));
             return failure.map_or(Ok(None), Err);
         }
+
         self.check(max_record_bytes)?;
         let is_member = known.as_ref().is_some_and(|known| known.peer.is_some());
         if let [only] = &self.initial_nodes[..]
@@ -128,6 +129,7 @@ impl ClusterArgs {
             let name = self.node_name.as_deref().unwrap_or_default();
             tracing::info!(target: CLUSTER, "{name} isn't in --initial-nodes, so it joins an existing cluster");
         }
+
         let (name, seeds, listed) = match known.filter(|_| !has_peers) {
             Some(known) => {
                 let Peer { name, address } = known.alone(dir)?;

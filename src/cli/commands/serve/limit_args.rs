@@ -121,11 +121,13 @@ impl LimitArgs {
             return Err(Failure::usage(message)
                 .hint("use more, or allow only smaller records with --max-record-bytes"));
         }
+
         let wanted = count(self.max_connections).saturating_mul(n_interfaces);
         let n_connections = file_limit::connections(wanted, file_limit::raise());
         let max_connections = (n_connections / n_interfaces).max(1);
         let of_one_address =
             self.max_connections_per_address.map_or(max_connections.div_ceil(2), count);
+
         Ok(ServerConfig {
             max_connections,
             max_connections_per_address: of_one_address,

@@ -136,9 +136,11 @@ impl LocalOpener {
                 tracing::warn!("damaged: {corruption}");
             }
         }
+
         let dir = self.dir;
         let marks = self.disk.watermarks;
         self.metrics.watch_disk(move || disk_figures(&dir, marks));
+
         let logs = LocalLogSet::start(log, self.limits, Some(&self.metrics));
         let logs = logs.map_err(|error| failed("start to serve the logs", &error))?;
         if let Some(bucket) = self.bucket {
@@ -149,6 +151,7 @@ impl LocalOpener {
         }
         logs.watch_disk(self.disk)
             .map_err(|error| failed("start the thread for the disk", &error))?;
+
         if self.has_kafka
             && let Err(error) = logs.create_catalog()
         {

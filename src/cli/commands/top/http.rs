@@ -159,6 +159,7 @@ async fn scrape(
     if metrics.status != StatusCode::OK {
         return Err(server.rejected(&metrics));
     }
+
     // A node without a leader is worth watching, too.
     let path =
         if server.log.is_default() { "log".to_owned() } else { format!("logs/{}", server.log) };
@@ -170,6 +171,7 @@ async fn scrape(
     *may_ask_about = *may_ask_about && !about.as_ref().is_some_and(is_denied);
     let description = about.as_ref().filter(|about| about.status == StatusCode::OK);
     let description = description.and_then(|about| serde_json::from_slice(&about.body).ok());
+
     let text = String::from_utf8_lossy(&metrics.body);
     let scraped = MetricValues::parse(&text).of_log(&server.log);
     scraped.sample(description).ok_or_else(|| {

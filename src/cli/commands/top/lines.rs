@@ -114,6 +114,7 @@ fn columns(view: &View) -> Vec<Column> {
         ("size", 10, bytes(line.bytes)),
         ("append/s", 10, units::rate(line.append_records_per_s)),
     ];
+
     if !matches!(view.target, WatchTarget::Grpc(_)) {
         columns.push(("append B/s", 10, units::bytes(line.append_bytes_per_s)));
     }

@@ -84,6 +84,7 @@ impl MetricValues<'_> {
                 started_s: self.value("process_start_time_seconds"),
             }),
         };
+
         let Some(about) = about else { return Some(sample) };
         Some(Sample {
             lowest: about.lowest_offset,

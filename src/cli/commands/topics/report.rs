@@ -51,16 +51,19 @@ pub(super) fn describe(
         document["applied_settings"] = json!(applied);
         return print_json(out, &document);
     }
+
     let partitions = counted(topic.partitions().len() as u64, "partition");
     let amount = counted(topic.n_records(), "offset");
     let size = binary_bytes(topic.size_bytes());
     writeln!(out, "topic {}: {partitions}, {amount}, {size}", topic.name)?;
+
     let row = |log: &LogSummary| {
         let [name, lowest, next, size, settings] = log_row(log);
         [log.name.partition_number().to_string(), name, lowest, next, size, settings]
     };
     let headings = [" PARTITION", "LOG", " LOWEST", " NEXT", " SIZE", "SETTINGS"];
     print_table(out, headings, topic.logs.iter().map(row))?;
+
     for (label, settings) in applied.rows() {
         writeln!(out, "{label}: {settings}")?;
     }
@@ -72,6 +75,7 @@ pub(super) fn describe(
             writeln!(out, "backlog of {}: {}", log.name, printable(backlog))?;
         }
     }
+
     writeln!(out, "compression: {}", compression_text(topic.compression(), &applied))?;
     let definition = topic.definition();
     if let Some(n_replicas) = definition.n_replicas {

@@ -42,6 +42,7 @@ pub(super) fn truncate(
             .hint(hint)
             .into());
     }
+
     // One note at the end replaces the notes of all partitions.
     let quiet = &Context { quiet: true, ..context.clone() };
     let now_us = now_us();
@@ -55,6 +56,7 @@ pub(super) fn truncate(
         let keeps_older = removal.lowest < before;
         Ok((removal, keeps_older))
     };
+
     let mut partitions = Vec::new();
     let mut keeping = Vec::new();
     let mut unit = "record";
@@ -72,12 +74,14 @@ pub(super) fn truncate(
             lowest_offset: removal.lowest.0,
         });
     }
+
     if !keeping.is_empty() {
         context.note(&format!(
             "older records stay in {}: only whole segments are removed, and none that a cursor or an open transaction holds",
             listed("partition", &keeping)
         ));
     }
+
     let records = partitions.iter().map(|partition| partition.records).sum();
     let verb = match target.root() {
         _ if !request.is_dry_run => "removed",

@@ -28,6 +28,7 @@ pub(super) fn verify(
         Some(topic) => catalog.topic(topic).map_err(LogError::from)?,
         None => catalog.logs().collect(),
     };
+
     let mut exits = Vec::new();
     for &entry in &logs {
         let context = Context { dir: reader.path_of(entry), ..context.of_log(&entry.name) };
@@ -37,6 +38,7 @@ pub(super) fn verify(
             context.note(&format!("log {} was deleted during the check", entry.name));
             continue;
         }
+
         let exit = match checked {
             Ok(checked) => {
                 let exit = exit_of(&checked.report);
@@ -50,6 +52,7 @@ pub(super) fn verify(
         };
         exits.push(LogExit { log: context.log, exit });
     }
+
     if topic.is_none() {
         named_log::note_unlisted(&reader, context)?;
     }

@@ -65,6 +65,7 @@ pub(super) fn translate(
         let words = action.command.split(' ').chain(["--help"]).map(str::to_owned).collect();
         return Some(Translation { words, is_safe: true, ..Translation::default() });
     }
+
     let subcommand =
         action.command.split(' ').try_fold(root, |it, name| it.find_subcommand(name))?;
     let mut parts = Parts::default();
@@ -73,11 +74,13 @@ pub(super) fn translate(
         let n_values = parts.take(word, after.first(), &action, &[subcommand, root])?;
         rest = &after[n_values..];
     }
+
     // For proglog's own commands clap has the better tip. A deletion must not lose a flag that limits it.
     let is_deletion = action.command.ends_with("delete");
     if action.is_own && parts.has_unknown_flag || is_deletion && !parts.left_out.is_empty() {
         return None;
     }
+
     let words = match action.command {
         "read" | "append" => parts.for_records(&action, is_topic)?,
         command if command.starts_with("topics") => parts.for_topics(command)?,
@@ -100,6 +103,7 @@ impl Parts {
             self.names.push(word.to_owned());
             return Some(0);
         }
+
         let (flag, attached) = split_flag(word);
         let is_value = |next: &&str| next.strip_prefix('-').is_none_or(is_number);
         let value = attached.or(next.map(String::as_str).filter(is_value));

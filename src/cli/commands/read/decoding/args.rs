@@ -93,6 +93,7 @@ impl DecodeArgs {
         if !(self.decode || self.print_defaults || self.debezium_types || names_schemas) {
             return Ok(None);
         }
+
         let subjects = Subjects::of_topic(log.topic(), true);
         let schemas = match &self.schema_registry {
             Some(url) => {
@@ -103,11 +104,13 @@ impl DecodeArgs {
                 subjects,
             )),
         };
+
         let file =
             schema_file::load(&self.schema, self.message.as_deref(), self.schema_overrides_id)?;
         for note in file.iter().flat_map(|file| &file.notes) {
             context.note(note);
         }
+
         let filter = filter.take_key_and_pattern();
         Ok(Some(Decoder {
             schemas: Mutex::new(schemas),

@@ -86,6 +86,7 @@ impl Notes {
             | DecodeError::UnknownAny(_) => ", like all with this cause",
             _ => "",
         };
+
         let cause = error.brief();
         if self.n_notes >= MAX_NOTES
             || (!scope.is_empty() && !self.shared_causes.insert((side, cause.clone())))
@@ -93,6 +94,7 @@ impl Notes {
             self.has_unnoted = true;
             return;
         }
+
         let subject = if part.json().is_some() { "a field of the" } else { "the" };
         let advice = match error {
             DecodeError::MayBeNumber(Side::Value) => {
@@ -103,6 +105,7 @@ impl Notes {
         let side = side.name();
         self.context
             .note(&format!("{subject} {side} at {place} stays bytes{scope}: {cause}{advice}"));
+
         self.n_notes += 1;
         if self.n_notes == MAX_NOTES {
             self.context.note("further records that can't be decoded get no note");

@@ -42,6 +42,7 @@ pub(super) fn load(
     if paths.is_empty() {
         return Ok(None);
     }
+
     let unusable = |error: DecodeError| {
         let paths = Vec::from_iter(paths.iter().map(|path| path.to_string_lossy()));
         let failure = Failure::usage(format!("can't use {}: {}", paths.join(", "), error.brief()));
@@ -52,6 +53,7 @@ pub(super) fn load(
             _ => failure,
         }
     };
+
     let (file_type, files) = list(paths)?;
     let contents = read_all(&files)?;
     let schema = match file_type {
@@ -67,6 +69,7 @@ pub(super) fn load(
         FileType::DescriptorSet => FileSchema::descriptor_set(&contents.concat(), message)
             .map_err(|it| unusable(it).hint(TYPES))?,
     };
+
     if !overrides_id {
         schema.check_type().map_err(unusable)?;
     }

@@ -109,6 +109,7 @@ impl TopicSource {
                 &Stop::default(),
             )?),
         };
+
         let log: LogEntry = target.logs(Some(&self.name))?.remove(0);
         let mut offsets = target.bounds(&log, Offset(0))?.offsets;
         match self.read_to {
@@ -117,6 +118,7 @@ impl TopicSource {
             }
             _ => *index = SchemaIndex::default(),
         }
+
         let skips_corrupt = self.skips_corrupt;
         let mut request =
             ScanRequest { offsets, filter: None, skips_corrupt, max_bytes: CHUNK_BYTES };
@@ -130,6 +132,7 @@ impl TopicSource {
                 break;
             }
         }
+
         self.read_to = Some((log.id, request.offsets.start));
         Ok(())
     }

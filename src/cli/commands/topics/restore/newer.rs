@@ -41,6 +41,7 @@ impl Newer {
         let root = home::directory(path);
         let catalog = CatalogReader::open(&root).and_then(|reader| reader.load());
         let catalog = catalog.map_err(|error| explain_source(error.into(), &root))?;
+
         let mut names = args.topics.clone();
         names.retain(|name| catalog.topic(name).is_ok());
         if names.is_empty() {
@@ -50,6 +51,7 @@ impl Newer {
         let choice =
             Choice { topics: &names, ids: &[], includes_deleted: false, accepts_loss: false };
         let dir = SourceDir::open(path, &choice, context)?;
+
         let mut topics = Vec::new();
         for name in &names {
             let old = Vec::from_iter(restored.iter().filter(|log| is_of(name, log)));

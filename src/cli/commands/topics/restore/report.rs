@@ -122,6 +122,7 @@ pub(super) fn describe_topic(logs: &[Sent]) -> (String, Value) {
     let n_newer = sum(|sent| sent.n_newer);
     let n_undecided = sum(|sent| sent.tally.n_undecided);
     let n_lost = sum(|sent| sent.tally.n_lost);
+
     if n_undecided > 0 {
         let records = counted(n_undecided, "record");
         tracing::warn!(
@@ -134,6 +135,7 @@ pub(super) fn describe_topic(logs: &[Sent]) -> (String, Value) {
             counted(n_lost, "offset")
         );
     }
+
     let cursors = logs.iter().flat_map(|sent| sent.log.entry.cursors());
     let groups =
         BTreeSet::from_iter(cursors.filter(|cursor| cursor.is_group).map(|cursor| &cursor.name));
@@ -144,6 +146,7 @@ pub(super) fn describe_topic(logs: &[Sent]) -> (String, Value) {
         counted(n_records, "record"),
         counted(groups.len() as u64, "group")
     );
+
     let document = json!({
         "name": name,
         "partitions": logs.len(),

@@ -83,6 +83,7 @@ impl<'a> Topic<'a> {
                 .add_counts(&Vec::from_iter(live.iter().map(LiveLog::stored_bytes)), &mut sources);
             Relation::CreatedAgain(placement)
         };
+
         let keeps_offsets = matches!(relation, Relation::Continues(_));
         Ok(Topic {
             schema_ids: SchemaIds::read(backup, &sources[0], keeps_offsets)?,
@@ -296,11 +297,13 @@ impl<'a> Topic<'a> {
         let reader = source.map(|log| self.backup.read(|dir| log.open(dir, self.server_limit)));
         let mut reader = reader.transpose()?;
         let compacts = sent.log.entry.settings.compact;
+
         while sent.log.offsets.end < live.readable.end {
             let rest = sent.log.offsets.end..live.readable.end;
             let step = merge_next(self.backup, reader.as_mut(), live, rest, compacts)?;
             check_same(&step.merged, live)?;
             self.n_superseded += step.n_superseded(compacts);
+
             let Step { merged, live_frames, is_damaged, .. } = step;
             let Merged { head, frames, n_filled, .. } = merged;
             if is_damaged {
@@ -314,6 +317,7 @@ impl<'a> Topic<'a> {
             }
             sent.tally.n_records += n_filled;
             sent.tally.n_lost += head.n_lost;
+
             to.deliver_next(sent, head, frames)?;
             live.advance(head.end, &live_frames);
             bar.inc(head.end.since(head.start));
