@@ -124,6 +124,7 @@ pub(crate) fn open_destination(
     if !logs.iter().any(|log| options.selects(&log.name)) {
         return Err(BackupError::AllExcluded);
     }
+
     for name in
         options.excluded.iter().filter(|name| !logs.iter().any(|log| name.covers(&log.name)))
     {
@@ -132,6 +133,7 @@ pub(crate) fn open_destination(
     if options.only.as_ref().is_none_or(|only| only.partition_number() == 0) {
         observer.note_topics(&logs);
     }
+
     let default = logs.iter().find(|log| log.name.is_default());
     let first_offset = match default.map(|log| source.bounds_to_copy(log, Offset(0))) {
         Some(Ok(bounds)) => bounds.offsets.start,
@@ -139,6 +141,7 @@ pub(crate) fn open_destination(
         // If only the default log can't be read, continue: the pass reports that failure and copies the other logs.
         _ => Offset(0),
     };
+
     let backup = open_backup(path, options, first_offset)?;
     if backup.is_of_kafka() {
         return Err(BackupError::BackupOfKafka { backup: path.to_owned() });
@@ -147,6 +150,7 @@ pub(crate) fn open_destination(
     if backup.catalog().is_ok_and(|catalog| catalog.has_own_transactional_ids()) {
         return Err(BackupError::DirectoryOfServer { backup: path.to_owned() });
     }
+
     if !options.is_restore {
         backup.omit_cluster_id();
     }
@@ -210,23 +214,27 @@ impl<'a> BackupPass<'a> {
         let listed = source::logs(self.source, only)?;
         let (logs, excluded): (Vec<_>, Vec<_>) =
             listed.into_iter().partition(|log| self.options.selects(&log.name));
+
         let has_transactions = cut.as_ref().is_some_and(Cut::has_transactions);
         let shows_notes = is_first && is_first_attempt;
         if has_transactions && shows_notes {
             self.note_left_out(&excluded);
         }
+
         let names = Vec::from_iter(logs.iter().map(|log| log.name.clone()));
         let checked = self.prepare(logs, cut.as_ref(), &catalog, shows_notes, outcome)?;
         if let Some(baselines) = cut.as_ref().and_then(|cut| cut.baselines.as_ref()) {
             self.own(self.backup.add_baselines(baselines))?;
         }
         let finished = self.copy_all(checked, is_first, outcome)?;
+
         if let (None, Some(log)) = (&cut, finished.iter().find(|log| log.has_stopped)) {
             return Err(BackupError::NoCatalog { log: log.entry.name.clone() });
         }
         if is_first && is_first_attempt {
             self.note_stopped(&finished);
         }
+
         let cut = &cut.unwrap_or_default();
         if let Some(log) = self.find_overtaken(cut, &finished)? {
             return Ok(Some(log.clone()));
@@ -236,12 +244,14 @@ impl<'a> BackupPass<'a> {
         {
             return Ok(Some(log.entry.name.clone()));
         }
+
         self.write_cut(cut, &finished)?;
         self.mark_finished(&names, &excluded, &finished)?;
         if has_transactions {
             cut::note_failed(outcome);
             cut::note_missing_ids(cut, &finished, outcome);
         }
+
         self.pack_decided(&finished, is_first, outcome)?;
         deletion::report_passed_cursors(&finished, outcome);
         if !self.options.is_restore {
@@ -262,6 +272,7 @@ impl<'a> BackupPass<'a> {
         // Copy the default log first, because its copy was created when the backup was opened.
         logs.sort_by_key(|log| !log.name.is_default());
         outcome.n_logs = logs.len();
+
         let mut checked = Vec::new();
         let mut starts = Vec::new();
         for log in &logs {
@@ -271,6 +282,7 @@ impl<'a> BackupPass<'a> {
             starts.extend(notes::source_start(&result).map(|start| (log.id, start)));
             checked.extend(self.tolerate(log, result, outcome)?);
         }
+
         let deleted = self.check_source(catalog, &logs, outcome)?;
         for log in checked.iter().filter(|log| self.has_prunable(log)) {
             let mut copy = self.own(self.backup.open_log(&log.entry))?;
@@ -280,6 +292,7 @@ impl<'a> BackupPass<'a> {
         // Pruning comes first, since it may have to free a full disk.
         self.prune_logs(deleted, is_first, outcome)?;
         self.set_aside(replaced, &mut checked, outcome)?;
+
         if !self.options.is_restore {
             self.own(self.backup.note_source_starts(&starts))?;
         }
@@ -355,6 +368,7 @@ impl<'a> BackupPass<'a> {
                 }
             }
         }
+
         let mismatch = outcome.find_mismatch();
         let is_doubtful = mismatch.is_some() || !lacking.is_empty();
         if is_doubtful
@@ -369,6 +383,7 @@ impl<'a> BackupPass<'a> {
                 },
             });
         }
+
         // A log that was deleted and created again doesn't count as deleted. Its old copy is set aside later, not
         // pruned.
         let listed_names = BTreeSet::from_iter(listed.iter().map(|log| &log.name));

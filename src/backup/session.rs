@@ -132,6 +132,7 @@ impl Session<'_> {
         if !outcome.failures.iter().all(is_final) {
             return Ok(());
         }
+
         if let Some(log) = self.own(self.backup.find_partial())? {
             if outcome.failures.is_empty() {
                 outcome
@@ -140,6 +141,7 @@ impl Session<'_> {
             }
             return Ok(());
         }
+
         let is_begun = |name: &LogName| !name.is_default() || self.backup.has_default_records();
         let left_out =
             catalog.logs().find(|own| !self.options.selects(&own.name) && is_begun(&own.name));

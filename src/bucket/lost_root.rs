@@ -21,6 +21,7 @@ impl Bucket {
                 decoded => return decoded.map(drop),
             },
         };
+
         if let Some(newer) = self.newer_manifest(own, id).await? {
             let reason = format!(
                 "{}/{newer} is newer than this server's last manifest, so another server has written since: take \
@@ -33,8 +34,10 @@ impl Bucket {
             Err(LogError::BucketDamaged { .. }) => return Ok(()),
             manifest => manifest?.cut_us,
         };
+
         self.pace_checks();
         self.check_conditions(id.cycle).await?;
+
         let current = Committed { id, cut_us, saved_us: 0 };
         let mut root = Root { current, saved: Vec::new() };
         // The manifest may belong to an unfinished cut, and then an older one has the newest state.
@@ -43,6 +46,7 @@ impl Bucket {
             root.current.cut_us = 0;
             root.saved.extend(state.map(|id| Committed { id, ..current }));
         }
+
         self.swap_root(&root, condition).await?;
         tracing::warn!("the root of {} was written again, without its earlier states", self.url);
         if state.is_none() {

@@ -82,6 +82,7 @@ impl Restore {
             inventory = Some(Inventory::list(&bucket, root.root.current.id.cycle).await?);
             root = download::root(&bucket).await?;
         }
+
         let chosen = states::choose(&bucket, &root.root, at_us, purpose).await?;
         let begun =
             backup::is_incomplete(dir).then(|| CatalogReader::open(dir)?.load()).transpose()?;
@@ -89,6 +90,7 @@ impl Restore {
         let wanted = if at_us.is_some() { chosen } else { begun.unwrap_or(chosen) };
         let manifest = bucket.manifest(wanted).await?;
         let catalog = download::catalog(&bucket, &manifest)?;
+
         let is_selected = |log: &&LogEntry| {
             if let Scope::Only(only) = &scope { only.covers(&log.name) } else { true }
         };
@@ -99,6 +101,7 @@ impl Restore {
         if let (Scope::Only(only), []) = (&scope, &logs[..]) {
             return Err(CatalogError::NoSuchLog { name: only.to_string() }.into());
         }
+
         let lost = match inventory {
             Some(inventory) => inventory.lost(&bucket, &manifest, &logs).await?,
             None => Vec::new(),
@@ -138,11 +141,13 @@ impl Restore {
         if let Some(lost) = self.obstacle() {
             return Err(self.bucket.missing(lost.key));
         }
+
         let default = self.logs.iter().find(|log| log.name.is_default());
         let first_offset = default.map_or(Offset(0), |log| self.first_local(log));
         let mut target = BackupDir::open_on(fs, dir, first_offset)?;
         target.compresses = compresses;
         let is_resumed = self.check_target(&target, first_offset, dir)?;
+
         let takes_over = self.scope == Scope::TakeOver;
         let confirmed = if takes_over { Some(self.take_over(is_resumed).await?) } else { None };
         target.put_bucket(self.mark(confirmed.unwrap_or(self.manifest.id)))?;
@@ -150,11 +155,13 @@ impl Restore {
         if let Some(baselines) = &catalog.baselines {
             target.add_baselines(baselines)?;
         }
+
         let mut ends = BTreeMap::new();
         for log in &self.logs {
             ends.insert(log.id, self.copy_packs(&target, log, progress).await?);
         }
         self.copy_increments(&target, &mut ends, progress).await?;
+
         for log in &self.logs {
             if ends[&log.id] != self.copy_of(log).end {
                 return Err(download::lacks_records(&self.bucket, &self.manifest));
@@ -164,6 +171,7 @@ impl Restore {
                 target.open_log(log)?.put_outcomes(outcomes, &log.numbers)?;
             }
         }
+
         let evicts = self.logs.iter().any(|log| log.eviction.has_records());
         let state = confirmed.map(|_| BucketState {
             url: self.bucket.url.clone(),
@@ -270,6 +278,7 @@ impl Restore {
         if self.logs.iter().all(|log| ends[&log.id] == self.copy_of(log).end) {
             return Ok(());
         }
+
         let mut collected = BTreeMap::<LogId, Vec<IncrementPack>>::new();
         let mut collected_bytes = 0;
         let mut increments = download::increments(&self.bucket, &self.manifest, Some(ends.clone()));
@@ -286,6 +295,7 @@ impl Restore {
                 collected_bytes += pack.info.n_bytes + 1024;
                 collected.entry(pack.log).or_default().push(pack);
             }
+
             if collected_bytes >= MAX_COLLECTED_BYTES {
                 self.append_collected(target, &mut collected, progress)?;
                 collected_bytes = 0;

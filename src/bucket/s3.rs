@@ -56,11 +56,13 @@ impl S3 {
         let value = |wanted: Setting| {
             settings.iter().find(|(key, _)| *key == wanted).map(|(_, value)| &**value)
         };
+
         if !may_use_instance_role && !has_credentials(|key| value(key).is_some()) {
             return Err("there are no credentials for the bucket: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or \
                         use --bucket-instance-role"
                 .to_owned());
         }
+
         let is_plain = is_plain_http(value(Setting::S3Endpoint).or(value(Setting::Endpoint)))?;
         // The crate's timeout would end a slow transfer. A system may have no certificates if it needs none.
         let options = ClientOptions::new().with_timeout_disabled().with_allow_http(is_plain);
@@ -77,6 +79,7 @@ impl S3 {
             builder.with_http_connector(Connector).with_checksum_algorithm(Checksum::SHA256);
         let builder =
             settings.iter().fold(builder, |builder, (key, value)| builder.with_config(*key, value));
+
         let secrets = [Setting::AccessKeyId, Setting::SecretAccessKey, Setting::Token].map(value);
         let secrets = Vec::from_iter(secrets.into_iter().flatten().map(str::to_owned));
         // The crate panics at a key or a region that can't be sent in a header.
@@ -90,6 +93,7 @@ impl S3 {
                 "the bucket's keys and region may only have visible ASCII characters".to_owned()
             );
         }
+
         let client = builder.with_bucket_name(&url.name).build();
         let client = client.map_err(|error| {
             let cause = describe(&error, &secrets);
@@ -258,6 +262,7 @@ fn describe(error: &Error, secrets: &[String]) -> String {
     let cause = causes.last();
     let is_of_connection = cause.is_some_and(<dyn StdError>::is::<io::Error>);
     let cause = cause.map(ToString::to_string).unwrap_or_default();
+
     let hide =
         |text: &str| secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, "…"));
     match (code_in(&cause), cause.split_once("status code: ")) {

@@ -46,6 +46,7 @@ async fn first_of_cut(
             _ => None,
         }));
     older.sort_by_key(|id| Reverse(*id));
+
     let mut first = chosen.id;
     for id in older {
         // The mark also holds for the manifests that failed commits have left in the same cycle.
@@ -54,6 +55,7 @@ async fn first_of_cut(
         if id.cycle + 1 < first.cycle || is_marked_unfinished {
             break;
         }
+
         match bucket.cut_time(id).await {
             Ok(Some(cut_us)) if cut_us == chosen.cut_us => first = id,
             Ok(_) => {}

@@ -60,6 +60,7 @@ impl Inventory {
                 }
             }
         }
+
         for increment in &manifest.increments {
             let key = Key::Increment(increment.id);
             if !self.has(bucket, key, increment.n_bytes).await? {
@@ -96,6 +97,7 @@ pub(crate) async fn preview_takeover(
         },
         None => Manifest::default(),
     };
+
     let mut dropped = catalog.logs().filter_map(|log| {
         let copy = &current.logs[&log.id].copy;
         let from = kept.logs.get(&log.id).map_or(copy.start, |it| it.copy.end.max(copy.start));
@@ -103,6 +105,7 @@ pub(crate) async fn preview_takeover(
             format!("it drops that backup's offsets {from} to {} of {}", copy.end.0 - 1, log.name)
         })
     });
+
     let mut lines =
         vec![format!("a takeover replaces the backup of {}", display_time(current.cut_us))];
     lines.extend(dropped.by_ref().take(MAX_NAMED_LOGS));

@@ -31,6 +31,7 @@ pub(crate) async fn verify(
     let chosen = states::choose(bucket, &root, at_us, states::Purpose::Reading).await?;
     let manifest = bucket.manifest(chosen).await?;
     let catalog = download::catalog(bucket, &manifest)?;
+
     let mut damage = Vec::new();
     for (id, log) in &manifest.logs {
         let mut packs = download::packs(bucket, *id, &log.copy.packs);
@@ -39,6 +40,7 @@ pub(crate) async fn verify(
             progress(stored.info.n_bytes);
         }
     }
+
     let mut ends =
         BTreeMap::from_iter(manifest.logs.iter().map(|(id, log)| (*id, log.copy.packed_to())));
     let mut increments = download::increments(bucket, &manifest, None);
@@ -50,6 +52,7 @@ pub(crate) async fn verify(
         )?;
         progress(stored.n_bytes);
     }
+
     if damage.len() == n_damaged && manifest.logs.iter().any(|(id, log)| ends[id] < log.copy.end) {
         damage.push(download::lacks_records(bucket, &manifest));
     }

@@ -50,6 +50,7 @@ impl Client {
             expected_offset: batch.expected_offset.map(|offset| offset.0),
             producer: None,
         };
+
         loop {
             send.choose_producer().await?;
             let producer = &send.producer;

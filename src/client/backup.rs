@@ -34,6 +34,7 @@ impl Client {
             let request = extended::GetCatalogRequest { only, with_transactional_ids: true };
             let response = connection.logs.get_catalog(request).await;
             let mut stream = response.map_err(Connection::explain)?.into_inner();
+
             let mut logs: Vec<extended::CatalogPart> = Vec::new();
             let mut pages = Vec::new();
             while let Some(part) = stream.message().await? {
@@ -50,6 +51,7 @@ impl Client {
             Ok(Response::new((logs, pages)))
         };
         let (logs, pages) = self.unbound().call_with_retries(call).await?;
+
         let invalid =
             |what: &str| self.error(AttemptFailure::Protocol(format!("it has an invalid {what}")));
         let mut baselines: Option<Baselines> = None;
@@ -57,6 +59,7 @@ impl Client {
             let of_log = Baselines::decode(bytes).ok_or_else(|| invalid("baseline"))?;
             baselines.get_or_insert_default().add_all(&of_log);
         }
+
         let logs: Option<_> = logs.into_iter().map(parse).collect();
         let logs = logs.ok_or_else(|| invalid("log"))?;
         if pages.is_empty() {

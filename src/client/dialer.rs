@@ -100,6 +100,7 @@ impl Dialer {
         let start = Instant::now();
         let channel = net::within(within, self.channel(address, &server.uri)).await?;
         let mut connection = self.connection(channel, server.uri.clone(), id);
+
         let probe = connection.calls.get_servers(GetServersRequest {});
         let response = match timeout(within.saturating_sub(start.elapsed()), probe).await {
             Ok(Ok(response)) => Some(response.into_inner()),
@@ -115,6 +116,7 @@ impl Dialer {
             Err(_) if is_sole && server.cluster == 0 => None,
             Err(_) => return Err(net::no_response(within)),
         };
+
         response.as_ref().map_or(Ok(()), |response| server.check_cluster(response))?;
         Ok((connection, response))
     }

@@ -243,12 +243,14 @@ impl SchemaRegistry {
                     is_transient: true,
                 },
             };
+
             let started = *first_failure.get_or_insert_with(Instant::now);
             let earliest = error.retry_after().and_then(|pause| Instant::now().checked_add(pause));
             let time = earliest.zip(backoff.next_attempt(None)).map(|(one, other)| one.max(other));
             let Some(time) = time.filter(|time| *time - started <= self.retry_for) else {
                 return Err(error);
             };
+
             if !has_warned {
                 let authority = self.authority();
                 let retry_for = self.retry_for;

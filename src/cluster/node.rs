@@ -73,10 +73,12 @@ impl Node {
         let state = Arc::new(NodeState::new(config, limits, kafka, vitals, thread));
         bucket.map(|bucket| state.bucket.set(bucket));
         state.peer_table.load(&state.peer_table_file());
+
         // The peer port is served only afterwards, or peers would take this node for an empty one.
         if let Some(replica) = state.open_replica().await? {
             state.start_raft(replica).await?;
         }
+
         let mut tasks = JoinSet::new();
         let served = peer_port::serve(listener, Arc::clone(&state));
         tasks.spawn_on(served, state.thread.runtime());
@@ -86,6 +88,7 @@ impl Node {
         tasks.spawn(checkpoints::run(Arc::clone(&state)));
         tasks.spawn(producer_scans::run(Arc::clone(&state)));
         tasks.spawn(disk_monitor::run(Arc::clone(&state)));
+
         let member = state.find_cluster().await?;
         tasks.spawn(run_gossip(Arc::clone(&state)));
         tasks.spawn(damage_monitor::watch(member.clone()));
@@ -94,9 +97,11 @@ impl Node {
         if state.config.wants_vote {
             tasks.spawn(auto_promote::run(Arc::clone(&state), member.clone()));
         }
+
         let frontend = Arc::new(Frontend::start(Arc::clone(&state), member, metrics.as_ref()));
         let _ = state.backend.set(Arc::<Frontend>::downgrade(&frontend));
         tasks.spawn(repair::run(Arc::clone(&frontend)));
+
         let log = Arc::new(ClusterLog::new(
             Arc::clone(&frontend),
             &LogName::default(),

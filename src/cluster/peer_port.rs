@@ -45,6 +45,7 @@ pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
     let methods = PeersServer::new(PeersService { state })
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
+
     let mut connections = JoinSet::new();
     let warnings = Arc::new(HandshakeWarnings::default());
     loop {
@@ -60,6 +61,7 @@ pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
                 continue;
             }
         };
+
         let tls = tls.clone();
         let methods = methods.clone();
         let warnings = Arc::clone(&warnings);

@@ -256,12 +256,14 @@ impl Peers for PeersService {
         if let Some(removed) = member.removed_frames(&request) {
             return Ok(Response::new(removed));
         }
+
         if request.snapshot_next_index.is_some()
             && request.start < request.end
             && let Some(log) = member.consensus.replica().log(LogId(request.log))
         {
             log.note_copy(Offset(request.start), now_us());
         }
+
         let is_old = request.route.is_some_and(|route| route.highest_protocol < TOPICS_PROTOCOL);
         let read = move |log: &Log| {
             let range = Offset(request.start)..Offset(request.end);
@@ -281,6 +283,7 @@ impl Peers for PeersService {
                 None => return withheld_frames(member, &request, status).await.map(Response::new),
             },
         };
+
         if frames.compacted_to.max(request.start) < request.min_compacted_to
             && let Some(log) = member.consensus.replica().log(LogId(request.log))
         {

@@ -33,6 +33,7 @@ impl<'a> Framed<'a> {
             Side::Key => ("__key_schema_id", "apicurio.key."),
             Side::Value => ("__value_schema_id", "apicurio.value."),
         };
+
         let mut header: &[u8] = &[];
         let mut is_of_apicurio = false;
         for (name, value) in headers {
@@ -44,6 +45,7 @@ impl<'a> Framed<'a> {
                 Some("globalId" | "contentId" | "contentHash" | "artifactId")
             );
         }
+
         if !header.is_empty() {
             let (id, rest) =
                 (split_guid(header).or_else(|| split_number(header))).ok_or_else(|| {
@@ -58,6 +60,7 @@ impl<'a> Framed<'a> {
                 payload: bytes,
             }));
         }
+
         if is_of_apicurio {
             return Err(APICURIO);
         }

@@ -122,6 +122,7 @@ impl Part {
             Part::Json(reading, schema) => (reading, schema),
             Part::Failed(error) => return write_field(side, "_error", error.brief(), out),
         };
+
         match embedding {
             Embedding::Json => {
                 let _ = write!(out, "\"{}\":", side.name());
@@ -130,6 +131,7 @@ impl Part {
             }
             Embedding::Text => write_field(side, "", String::from_utf8_lossy(&reading.json), out),
         }
+
         if let Some(name) = &reading.type_name {
             write_field(side, "_type", &**name, out);
         }
@@ -137,12 +139,14 @@ impl Part {
             let branches = reading.branches.iter().map(|it| (&it.pointer, &*it.type_name));
             write_field(side, "_branches", BTreeMap::from_iter(branches), out);
         }
+
         let caveats = reading.caveats.iter().map(Caveat::to_string);
         let warnings =
             Vec::from_iter(reading.warning.iter().map(DecodeError::brief).chain(caveats));
         if !warnings.is_empty() {
             write_field(side, "_warning", warnings.join("; "), out);
         }
+
         if let Some(schema) = schema {
             let _ = write!(out, "\"{}_schema\":", side.name());
             schema.write_name(out);

@@ -148,6 +148,7 @@ fn holders<'a>(call: &Call<'a>) -> Result<Vec<&'a Registered>> {
             own_context == context || own_name == subject
         }))
     };
+
     if holders.is_empty() {
         return Err(ApiError::new(NO_SCHEMA, format!("Schema {name} not found")));
     }

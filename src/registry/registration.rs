@@ -290,6 +290,7 @@ fn incompatibility(
         None if level.ends_with("TRANSITIVE") => call.live(subject).collect(),
         None => call.live(subject).take(1).collect(),
     };
+
     let undecided = |cause: String| {
         Some(format!("{cause}, so the check can't decide; the compatibility level NONE skips it"))
     };
@@ -305,6 +306,7 @@ fn incompatibility(
             Err(cause) => return undecided(format!("version {version} is invalid ({cause})")),
         };
         n_bytes += old.text_bytes;
+
         if !level.starts_with("FORWARD")
             && let Err(why) = new.check_reads(&old.schema, &mut steps)
         {

@@ -120,6 +120,7 @@ impl SchemaRegistry {
                 return Ok(outcome.body);
             }
         }
+
         let deadline = Instant::now() + RETRY_TIME;
         let mut attempts = Attempts { route, request, deadline, turn: None, unanswered: None };
         let error = loop {
@@ -137,6 +138,7 @@ impl SchemaRegistry {
                 break ApiError::new(TIMED_OUT, message);
             }
         };
+
         Err(if attempts.unanswered.is_some() { unknown_outcome() } else { error })
     }
 
@@ -195,6 +197,7 @@ impl SchemaRegistry {
     ) -> Result<Outcome> {
         let permits = if request.body.is_empty() { &self.queries } else { &self.checks };
         let permit = Arc::clone(permits).acquire_owned().await;
+
         let registry = Arc::clone(self);
         let request = Arc::clone(request);
         let snapshot = Arc::clone(snapshot);
@@ -209,6 +212,7 @@ impl SchemaRegistry {
                 foreign_ids: registry.foreign_ids(&snapshot),
                 users: OnceCell::new(),
             };
+
             let outcome = (route.handler)(&call);
             // Both a change and a rejection may be wrong without the missing records.
             match &outcome {

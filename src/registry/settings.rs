@@ -153,6 +153,7 @@ pub(super) fn put_level(call: &Call<'_>) -> Result<Outcome> {
     if !is_producer {
         call.require(name, Action::Admin)?;
     }
+
     let mut new = Fields::new();
     let mut response = json!({});
     for (name, value) in body(call)?.into_iter().filter(|(_, value)| !value.is_null()) {
@@ -170,6 +171,7 @@ pub(super) fn put_level(call: &Call<'_>) -> Result<Outcome> {
     if new.is_empty() {
         LEVEL.require_valid(&Value::Null)?;
     }
+
     // kafkajs's client sets the level after each first registration. A producer may do so if that changes nothing.
     let unchanged = json!({"compatibility": LEVEL.applied(call, subject.as_deref())});
     if response == unchanged && !call.may(name, Action::Admin) {

@@ -101,6 +101,7 @@ fn read_windows(
         ..batch[it.number].range(&it.take_window(width))
     });
     let mut chunks = client.read(windows.collect());
+
     while let Some((index, chunk)) = chunks.next_chunk()? {
         let search = &mut searches[index];
         let partition = &mut *batch[search.number];

@@ -52,6 +52,7 @@ impl Lanes {
         partitions.sort_by_key(|partition| Reverse(partition.n_missing()));
         let n_helpers = partitions.len().saturating_sub(1);
         let max_partitions = partitions.len().div_ceil(N_LANES).min(MAX_BATCH_PARTITIONS);
+
         let waiting = Mutex::new(&mut partitions[..]);
         let take_batch = || {
             let mut waiting = waiting.lock();
@@ -64,6 +65,7 @@ impl Lanes {
             }
             Ok(())
         };
+
         thread::scope(|scope| {
             let lane = &lane;
             // At the limit of threads, those that have started do all the work.

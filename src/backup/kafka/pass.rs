@@ -61,6 +61,7 @@ impl<'a> KafkaPass<'a> {
             }
             None => KafkaSource { cluster_id: source.cluster_id.clone(), ..KafkaSource::default() },
         };
+
         let copies = BTreeMap::new();
         let notes = Notes::default();
         Ok(KafkaPass {
@@ -115,9 +116,11 @@ impl<'a> KafkaPass<'a> {
                 KafkaCopyError::OtherCluster { own_id, id: listing.cluster_id, backup }.into()
             );
         }
+
         groups::note_protocols(&self.source.groups, &mut self.notes);
         self.make_way(&mut listing, outcome)?;
         self.begin_counts()?;
+
         let catalog = session.own(session.backup.catalog())?;
         let partitions =
             listing.topics.iter().flat_map(|topic| self.partitions_of(topic, &catalog));
@@ -125,6 +128,7 @@ impl<'a> KafkaPass<'a> {
         let copied = self.copy_partitions(&mut partitions, &catalog, is_first);
         partitions.iter().for_each(|partition| self.remember(partition));
         copied?;
+
         self.unfinished.restore_cursors(&session, &partitions)?;
         self.update_catalog(&listing, &partitions)?;
         if listing.is_refreshed || partitions.iter().any(|it| it.is_written) {
@@ -134,6 +138,7 @@ impl<'a> KafkaPass<'a> {
         if listing.is_refreshed {
             self.note_copied_topics(&partitions)?;
         }
+
         report(partitions, outcome);
         self.finish(listing, outcome)?;
         self.session.warn_of_unfinished(is_first, outcome)
@@ -272,6 +277,7 @@ impl<'a> KafkaPass<'a> {
                 }
             }
         }
+
         if !copied.is_empty() {
             entries.extend(groups::with_offsets(
                 copied,
@@ -323,6 +329,7 @@ impl<'a> KafkaPass<'a> {
         let may_pass =
             |it: &BackupError| [UNAVAILABLE, BEHIND, "no_such_topic"].contains(&it.code());
         outcome.may_recover |= outcome.failures.is_empty() || outcome.failures.iter().any(may_pass);
+
         let catalog = &session.own(session.backup.catalog())?;
         if listing.is_refreshed {
             let listed = listing.topics.iter().map(|topic| &topic.name).chain(&failed_names);
@@ -330,6 +337,7 @@ impl<'a> KafkaPass<'a> {
             old.prune(self.lanes.client(), listed, &mut self.notes, outcome)?;
             self.source.note_refreshed();
         }
+
         if catalog.n_named() > DEFAULT_MAX_LOGS && !self.has_finished_once {
             session.observer.note(&format!(
                 "the backup has {} partitions, and by default a server creates logs only up to {DEFAULT_MAX_LOGS}. \
@@ -337,11 +345,13 @@ impl<'a> KafkaPass<'a> {
                 catalog.n_named()
             ));
         }
+
         session.own(session.backup.ensure_id())?;
         // A first copy isn't complete while it lacks the offsets of all groups.
         let groups_error = self.source.groups_error.as_ref();
         outcome.failures.extend(groups_error.map(|error| groups::unreadable("the groups", error)));
         session.finish_first_copy(catalog, outcome)?;
+
         // The following failures don't keep the backup incomplete, because no flag could leave out their causes.
         outcome
             .failures

@@ -202,7 +202,7 @@ impl<'a> Values<'a> {
         copied
     }
 
-    /// Kafka limits the size of a compressed batch, and HTTP, gRPC and version 0.1.3 that of a plain record. So with
+    /// Kafka limits the size of a compressed batch, and HTTP, gRPC and version 0.1.3 that of a single record. So with
     /// the same limit, they would reject records of a compressed topic that Kafka accepts.
     fn fit_record_limit(&mut self, copied: &mut CopiedSettings) {
         let CopiedSettings { settings, definition, .. } = copied;

@@ -81,11 +81,13 @@ impl<'a> SourceCluster<'a> {
         {
             return Err(KafkaCopyError::OnePartition { log: log.clone() }.into());
         }
+
         let cluster = client.metadata()?;
         let is_listed = |name: &LogName| cluster.topics.iter().any(|it| it.name == name.as_str());
         for name in options.excluded.iter().filter(|name| !is_listed(name)) {
             observer.note(&format!("--exclude {name} matches no topic"));
         }
+
         let source = SourceCluster {
             client,
             options,

@@ -35,6 +35,7 @@ pub(super) fn transfer_all(
         ..it.range(&it.missing())
     });
     let mut chunks = client.read(ranges.collect());
+
     while let Some((index, first)) = chunks.next_chunk()? {
         let partition = &mut *batch[index];
         if partition.copied().is_empty() {
@@ -71,6 +72,7 @@ impl Transfer<'_> {
     ) -> Result<(), BackupError> {
         let end = self.partition.missing().end;
         self.skip_removed()?;
+
         loop {
             self.session.stop.check()?;
             match chunk {
@@ -90,6 +92,7 @@ impl Transfer<'_> {
                     self.partition.is_due = has_moved;
                 }
             }
+
             if self.partition.failure.is_some() || self.copy.offsets().end >= end {
                 return Ok(());
             }
@@ -196,6 +199,7 @@ impl Transfer<'_> {
             let may_compact = prunes && !partition.is_fresh;
             session.own(copy.pack(&partition.entry, may_compact, &|| session.stop.is_requested()))
         });
+
         let needed_bytes = copy.size_from(start);
         partition.largest_frame_bytes = partition.largest_frame_bytes.max(copy.largest_frame_bytes);
         let end = partition.missing().end;

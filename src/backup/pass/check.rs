@@ -46,12 +46,14 @@ impl BackupPass<'_> {
         let copied = copy.offsets();
         let (bounds, outcomes) = self.read_source(log, copied.end, copy.has_transactions())?;
         self.warn_of_lost_start(log, &bounds);
+
         let Range { start: lowest, end: next } = bounds.offsets;
         if next < copied.end {
             let beyond = next..copied.end;
             return Err(bounds.damage.unwrap_or_else(|| mismatch::shorter(&log.name, &beyond)));
         }
         self.check_outcomes(log, &copy, &outcomes)?;
+
         if self.options.is_restore && lowest < copied.start {
             return Err(mismatch::begun_later(&log.name, &(lowest..copied.start)));
         }
@@ -61,6 +63,7 @@ impl BackupPass<'_> {
         if !self.is_unbegun(log, &copy) {
             self.check_gap(log, self.end_of_deleted(log, copied.end..lowest)?..lowest)?;
         }
+
         let is_compacted = !log.name.is_default() && copy.whole_at() > Offset(0);
         if is_compacted && lowest < copied.end {
             self.check_last_record(log, &copy, Offset(copied.end.0 - 1))?;

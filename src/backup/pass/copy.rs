@@ -52,9 +52,11 @@ impl BackupPass<'_> {
         let Checked { entry, bounds, copied, compared, set_aside, .. } = log;
         let had_records = copied.as_ref().is_some_and(|it| !it.is_empty());
         let is_uncompared = had_records && compared < Compared::ToEnd;
+
         let mut report =
             Copied { name: entry.name.clone(), is_uncompared, set_aside, ..Copied::default() };
         let mut finished = Finished::unchanged(&entry);
+
         let (offsets, result) = match &copied {
             Some(copied) if is_current => (copied.clone(), Ok(())),
             _ => {
@@ -62,6 +64,7 @@ impl BackupPass<'_> {
                 let Some(mut copy) = self.tolerate(&entry, opened, outcome)? else {
                     return Ok(None);
                 };
+
                 let start = copy.offsets().end;
                 let compacted_to = copy.whole_at();
                 let end = bounds.offsets.end;
@@ -72,6 +75,7 @@ impl BackupPass<'_> {
                 } else if copy.whole_at() > compacted_to {
                     finished.compacted_to = copy.whole_at();
                 }
+
                 finished.entry.numbers = copy.numbers().clone();
                 result = result.and_then(|()| self.copy_producers(&entry, &mut copy));
                 if copy.has_transactions() {
@@ -83,6 +87,7 @@ impl BackupPass<'_> {
                 } else {
                     result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
                 }
+
                 let offsets = self.own(copy.finish())?;
                 // If the copy of a compacted log ended too early, `finish` has removed its new packs again. Don't count
                 // their records as copied.
@@ -90,14 +95,17 @@ impl BackupPass<'_> {
                 (offsets, result)
             }
         };
+
         let result = result.and(bounds.damage.map_or(Ok(()), Err));
         finished.is_complete = result.is_ok();
         self.tolerate(&entry, result, outcome)?;
         self.follow_deletions(&mut finished, copied.as_ref(), &offsets)?;
+
         report.may_lack_deletes &= had_records;
         if had_records {
             report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
         }
+
         let cursors = entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end));
         finished.entry = finished.entry.with_cursors(cursors);
         let offsets = finished.entry.without_deleted(offsets);
@@ -171,12 +179,14 @@ impl BackupPass<'_> {
         let (mut bounds, mut outcomes) = self.read_source(log, end, copy.has_transactions())?;
         let mut extended_at = None;
         let mut race = Race::default();
+
         loop {
             let next = self.admit_start(log, copy, bounds.offsets.start)?;
             self.own(self.backup.skip_deleted(&log.name, copy, next))?;
             self.merge_outcomes(log, copy, &outcomes)?;
             self.own(copy.mark_lost(bounds.offsets.start))?;
             report.n_lost += copy.offsets().end.since(next);
+
             let limit = end.min(outcomes.max_end);
             let failure = match self.transfer(log, copy, limit, outcomes.next_number, report) {
                 Err(failure) if failure.code() == "offset_out_of_range" => failure,
@@ -196,11 +206,13 @@ impl BackupPass<'_> {
                 }
                 result => break result?,
             };
+
             (bounds, outcomes) = self.read_source(log, end, copy.has_transactions())?;
             if bounds.offsets.start <= copy.offsets().end {
                 return Err(failure);
             }
         }
+
         if self.options.prunes {
             // Prune again. The pruning before the copy couldn't remove the segment that was then the newest, nor the
             // tombstones that have just been written for a gap.
@@ -258,6 +270,7 @@ impl BackupPass<'_> {
                     from = next;
                 }
             });
+
             received.into_iter().try_for_each(|frames| {
                 self.stop.check()?;
                 let frames = frames?;
@@ -265,6 +278,7 @@ impl BackupPass<'_> {
                 // Check each response, because the source may have been replaced by a different log since the previous
                 // one.
                 self.follows(log, copy, first, &frames)?;
+
                 let deleted_to = log.deleted_to.min(first);
                 if deleted_to > copy.deleted_to() && copy.is_stale_for(&frames) {
                     // Deleted records need no delete markers, so the copy may be able to continue once it hides them.
@@ -277,6 +291,7 @@ impl BackupPass<'_> {
                         backup: self.path.to_owned(),
                     });
                 }
+
                 if frames.has_batches {
                     self.own(self.backup.mark_batches())?;
                 }
@@ -286,6 +301,7 @@ impl BackupPass<'_> {
                     }
                     appended => self.own(appended)?,
                 }
+
                 report.may_lack_deletes |=
                     frames.compacted_to > ONLY_GAPS && frames.records().any(|it| it.is_none());
                 report.n_copied += frames.n_records(first);

@@ -1,6 +1,6 @@
 //! Checks that a backup and its source have the same history, if the backup's last record can't be compared.
 //!
-//! A source that was restored from an older backup reuses the offsets of the records that it has lost. In a plain log,
+//! A source that was restored from an older backup reuses the offsets of the records that it has lost. Usually,
 //! comparing the backup's last record with the source's record at that offset reveals this. In a compacted log the
 //! source may have removed that record, so the check takes two more steps:
 //!
@@ -159,6 +159,7 @@ impl BackupPass<'_> {
         // The backup has to account for the source's records only in this range. An unfinished copy isn't checked,
         // because it may lack a record whose successor lies beyond its end.
         let checked = if copy.is_whole() { copy.purged_to()..copied.end } else { Range::default() };
+
         let mut purged_to = Offset(0);
         let mut from = tail.start;
         let mut end = copied.end;
@@ -166,6 +167,7 @@ impl BackupPass<'_> {
             let Some(frames) = self.readable_frames(log, from..end)? else {
                 return Ok(Compared::Beginning);
             };
+
             for record in frames.records() {
                 let Some(record) = record else { return Ok(Compared::Beginning) };
                 let is_checked =
@@ -177,6 +179,7 @@ impl BackupPass<'_> {
             if let Some(offset) = self.own(contradicts_purge(copy, &frames))? {
                 return Err(mismatch::other_record(&log.name, &copied, offset));
             }
+
             purged_to = purged_to.max(frames.purged_to);
             from = frames.end();
             // Compaction has removed records from these frames, and their successors may lie anywhere below
@@ -187,6 +190,7 @@ impl BackupPass<'_> {
                 self.source.bounds_to_copy(log, end)?;
             }
         }
+
         // If the source has purged markers that the backup never got, the copy step reports that gap.
         match tail.first_unmatched(purged_to) {
             Some(offset) if purged_to <= copied.end => unmatched(offset),
@@ -231,6 +235,7 @@ fn read_tail(
                 // that follows it, and that value would wrongly count as the key's newest record.
                 break 'windows;
             }
+
             for record in frames.records() {
                 let Some(record) = record else { return Ok(None) };
                 if !outcomes.is_committed(record.transaction()) {
@@ -242,11 +247,13 @@ fn read_tail(
             }
             from = frames.end();
         }
+
         for (hash, newest) in keys {
             tail.keys.entry(hash).or_insert(newest);
         }
         tail.start = window.start;
     }
+
     tail.n_unmatched = tail.keys.len();
     Ok(Some(tail))
 }

@@ -212,6 +212,7 @@ impl Reading {
                 partitions.push(from);
             }
         }
+
         let offset = self.ranges[index].from;
         let response = self.ask(leader, &partitions).await.map_err(|error| match error.kind {
             KafkaErrorKind::TooLarge { .. } => {
@@ -220,11 +221,13 @@ impl Reading {
             _ => error,
         })?;
         check_code(response.error, PERMISSION)?;
+
         for (other, from) in indexes.into_iter().zip(&partitions).skip(1) {
             let fetched = response.of(&from.partition);
             let fetched = fetched.filter(|it| it.error == 0 && !it.batches.is_empty());
             self.early.extend(fetched.map(|fetched| (other, fetched.clone())));
         }
+
         let fetched = response.of(&first.partition);
         let fetched =
             fetched.ok_or_else(|| unavailable("the leader's response lacks the partition"))?;

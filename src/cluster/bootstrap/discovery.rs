@@ -38,6 +38,7 @@ impl NodeState {
             may_bootstrap_at: Instant::now() + GOSSIP_INTERVAL + self.config.timing.election,
             reporter: WaitReporter::new(self.config.progress.clone()),
         };
+
         let mut pause = MIN_BACKOFF;
         loop {
             if let Some(member) = self.member() {
@@ -62,6 +63,7 @@ impl NodeState {
                     continue;
                 }
             }
+
             match self.member() {
                 Some(member) => drop(timeout(pause, member.consensus.wait_until_listed()).await),
                 None => sleep(pause).await,
@@ -100,6 +102,7 @@ impl NodeState {
             discovery.reporter.report(&problem);
             return false;
         }
+
         let responses = self.query_seeds().await;
         let nodes = || responses.iter().filter_map(|response| response.info.as_ref().ok());
         let callers = self.peer_table.recent_gossip(Duration::MAX);
@@ -107,6 +110,7 @@ impl NodeState {
             .chain(&callers)
             .find(|info| info.cluster == member.links.cluster && !info.members.is_empty());
         let end = bootstrapped.map(|info| Offset(info.n_appended.unwrap_or(info.next_offset)));
+
         let stepped = match bootstrapped {
             Some(info) if discovery.was_member => {
                 match self.is_listed_by_leader(member, info).await {
@@ -121,6 +125,7 @@ impl NodeState {
             None if !discovery.may_bootstrap() => return false,
             None => self.bootstrap(member, nodes().count()).await,
         };
+
         match stepped {
             Err(reason) => discovery.reporter.report(reason.message()),
             Ok(()) if member.disk.rejection().is_some() => discovery

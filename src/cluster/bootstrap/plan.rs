@@ -39,6 +39,7 @@ pub(crate) fn plan(
     if let Some(reason) = others().find_map(incompatible_version) {
         return Plan::Wait(reason);
     }
+
     let members = || others().filter(|info| !info.members.is_empty());
     let bootstrapped: BTreeSet<u64> = members().map(|info| info.cluster).collect();
     let mut clusters = bootstrapped.iter();
@@ -57,6 +58,7 @@ pub(crate) fn plan(
         }
         (None, _) => {}
     }
+
     let silent: Vec<&str> = responses
         .iter()
         .filter_map(|response| response.info.as_ref().err().map(String::as_str))
@@ -78,6 +80,7 @@ pub(crate) fn plan(
     if let Some(reason) = misnamed {
         return Plan::Wait(reason);
     }
+
     if !silent.is_empty() {
         return Plan::Wait(format!("no cluster yet, and no response from {}", silent.join("; ")));
     }
@@ -87,6 +90,7 @@ pub(crate) fn plan(
     if initial_voters[0].name != name {
         return Plan::Wait(format!("{} is to bootstrap the cluster", initial_voters[0].name));
     }
+
     match nodes().find(|info| info.cluster != 0) {
         Some(info) => Plan::Wait(format!(
             "{} has promised to belong to cluster {:016x}, which was never bootstrapped: stop it, and run \

@@ -69,6 +69,7 @@ impl<'a> Diagnosis<'a> {
     pub(crate) fn of_node(&self, node: &peers::Member, clock_ms: Option<i64>) -> Option<String> {
         let peer = self.peer(node.id);
         let (info, silence) = self.last_report(node.id);
+
         let is_back = |other: &peers::Member| other.name == node.name && !other.is_voter;
         if node.is_voter
             && self.status.members.iter().any(is_back)
@@ -82,12 +83,14 @@ impl<'a> Diagnosis<'a> {
         if let Some(reason) = peer.fence_reason() {
             return Some(format!("{reason}; {}", self.replacement(node)));
         }
+
         // If two nodes have diverged, the problem is reported for the fenced one.
         let blocked = peer.block_reason().filter(|_| !self.state.peer_table.is_fenced(self.me.id));
         let is_old = silence.is_some() && !self.member.is_upgraded(node.id);
         if let Some(unreachable) = self.unreachable(node, &peer, silence) {
             return Some(unreachable);
         }
+
         let main = is_old
             .then(|| OLD_VERSION.to_owned())
             .or_else(|| self.own_problem(node, &info))
@@ -166,6 +169,7 @@ impl<'a> Diagnosis<'a> {
                 format!("no response for {} s", silence.as_secs())
             }),
         };
+
         let problem = format!("{problem}: see whether it runs and can be reached");
         // Only a quorum can remove a node.
         Some(match self.status.leader.is_some() && silence.is_some() {
@@ -206,6 +210,7 @@ impl<'a> Diagnosis<'a> {
                  with --join; otherwise correct the address"
             )];
         }
+
         let election_time = ELECTION_TIMEOUTS * self.state.config.timing.election;
         let leader = match self.status.leader {
             Some(_) if self.member.is_leader_stalled() => Leader::Stalled,

@@ -36,8 +36,10 @@ fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String
     if state.member().is_some_and(lacks_only_stopped_voters) {
         cluster.problems.retain(|problem| !problem.ends_with(NO_SPARE_VOTER));
     }
+
     let names = cluster.servers.iter().map(|server| server.name.clone());
     let subjects = names.chain([WHOLE.to_owned()]).collect();
+
     let members = state.member().map(|member| member.consensus.status().members);
     let members = members.unwrap_or_default();
     let is_fenced = |name: &str| {
@@ -50,11 +52,13 @@ fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String
         let is_logged = !is_first && is_fenced(&server.name);
         Some(Finding { subject: server.name, text, is_logged })
     });
+
     let whole = cluster.problems.into_iter().map(|text| Finding {
         subject: WHOLE.to_owned(),
         text,
         is_logged: false,
     });
+
     let mut findings: Vec<Finding> = others.chain(whole).collect();
     // A node that rejoined without its disk is listed twice.
     findings.dedup_by(|one, other| one.subject == other.subject);

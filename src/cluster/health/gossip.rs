@@ -77,6 +77,7 @@ async fn gossip_with(state: Arc<NodeState>, member: Member, other: peers::Member
             is_other_cluster: false,
         }),
     };
+
     let has_failed = result.is_err();
     state.peer_table.note_call(other.id, result);
     if has_failed {
@@ -85,6 +86,7 @@ async fn gossip_with(state: Arc<NodeState>, member: Member, other: peers::Member
         // A node that responds reports its current address.
         join_all(addresses.iter().map(|address| state.gossip_with(address))).await;
     }
+
     let mut gossip = state.peer_table.recent_gossip(GOSSIP_MAX_AGE);
     gossip.retain(|info| info.cluster == member.links.cluster);
     // Only a fresh response counts: an older one may be from before this node joined.

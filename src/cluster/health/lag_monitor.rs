@@ -96,6 +96,7 @@ fn locate(
     {
         return Some((previous.lag, Position { n_appended, ..*previous }));
     }
+
     let written_bytes = wal.written_bytes();
     let mut lag = wal.start_of(end).and_then(|start| wal.lag_from(start)).ok()?;
     let is_purged = wal.boundary().last.is_some_and(|purged| purged.index >= end);

@@ -49,11 +49,13 @@ fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
         is_shut_out: member.links.peer_table.is_fenced(other.id)
             && !member.links.peer_table.is_fenced_as_diverged(other.id),
     };
+
     let mut others: Vec<&peers::Member> =
         status.members.iter().filter(|other| other.id != member.id()).collect();
     // A node that rejoined without its disk is listed twice until it is promoted. The lost voter counts.
     others.sort_by_key(|other| (&other.name, !other.is_voter));
     others.dedup_by_key(|other| &other.name);
+
     RaftFigures {
         is_leader,
         term: status.term,

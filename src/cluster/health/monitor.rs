@@ -59,11 +59,13 @@ pub(crate) async fn monitor(
     let mut incidents = Incidents::default();
     let mut step_down = StepDownCheck::default();
     let mut stopping = state.is_stopping.subscribe();
+
     loop {
         let is_stopping = *stopping.borrow_and_update();
         if consensus.leader().is_some() {
             *state.led_at.lock() = Instant::now();
         }
+
         let rejection = rejection::find(&state, &member);
         let progress = Progress {
             has: consensus.visible().borrow().next_index,
@@ -74,6 +76,7 @@ pub(crate) async fn monitor(
         let unready = unready.or_else(|| lacks_quorum(&member).then(no_leader));
         let unready = unready.or_else(|| cut_off_from_leader(&member));
         let unready = unready.or_else(|| waits_for_vote(&state, &member));
+
         let health = Health { rejection, unready, n_leader_changes: leaders.check(consensus) };
         published.send_if_modified(|now| {
             let [rejection_before, _] = now.kind();
@@ -89,9 +92,11 @@ pub(crate) async fn monitor(
             *now = health;
             has_changed
         });
+
         if !is_stopping {
             incidents.check(&state);
         }
+
         let has_bad_disk =
             consensus.disk_stall().is_some() || consensus.replica().failure().is_some();
         let has_wrong_clock = clock.check(&member, state.leaderless_for());
@@ -104,6 +109,7 @@ pub(crate) async fn monitor(
             member.transfer_to_eligible(LeaderCause::Clock).await;
         }
         step_down.check(&member).await;
+
         tokio::select! {
             biased;
             _ = timeout(CHECK_INTERVAL, changes.next()) => {}

@@ -16,15 +16,18 @@ pub(crate) fn describe(state: &NodeState) -> ClusterInfo {
     let mut cluster =
         ClusterInfo { id: me.cluster, seen_by: me.name.clone(), ..ClusterInfo::default() };
     let Some(member) = state.member() else { return cluster };
+
     let status = member.consensus.status();
     let RaftStatus { leader, ref members, .. } = status;
     let diagnosis = Diagnosis::new(state, member, &status, &me);
+
     for other in members {
         let role = match (leader == Some(other.id), other.is_voter) {
             (true, _) => ServerRole::Leader,
             (false, true) => ServerRole::Follower,
             (false, false) => ServerRole::Learner,
         };
+
         let (lag_records, lag_ms) = lag(other.id, leader, state, &me);
         let (info, silence) = diagnosis.last_report(other.id);
         let clock_ms = silence.map(|silence| clock_ms(&info, silence, &me));
@@ -43,6 +46,7 @@ pub(crate) fn describe(state: &NodeState) -> ClusterInfo {
             ..info
         });
     }
+
     cluster.servers.sort_by(|one, other| one.name.cmp(&other.name));
     cluster.problems = diagnosis.of_cluster();
     cluster

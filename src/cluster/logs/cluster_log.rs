@@ -225,17 +225,20 @@ impl LocalCopy for ClusterLog {
     ) -> Option<Chunk> {
         self.note_damage(error).then_some(())?;
         allow_peer_copy().await;
+
         let member = &self.frontend.member;
         // The outcomes are read after the stable offset, so they have decided all records below it.
         let rest = from..self.log.stable_offset();
         let own = self.with_records(|log| Ok((log.pack_status(), log.outcomes()))).await.ok();
         let is_compacted = member.consensus.replica().settings(&self.log.name).compact
             || own.as_ref().is_some_and(|(packs, _)| packs.compacted_to > Offset(0));
+
         if is_compacted {
             let (packs, outcomes) = own?;
             let own = (&packs, &*outcomes);
             return peer_copy::scan_from_peer(member, self.log.id, rest, own, limits).await;
         }
+
         // A damaged stored batch or a lost part of a file has thousands of records, which would take a call each.
         let catalog = member.consensus.replica().catalog();
         let is_part_lost = matches!(error, ServiceError::Corrupt(found) if found.reason.is_loss());
@@ -247,6 +250,7 @@ impl LocalCopy for ClusterLog {
         {
             return Some(chunk);
         }
+
         peer_copy::read_from_peer(member, self.log.id, from).await
     }
 

@@ -56,6 +56,7 @@ impl Frontend {
         let (queue, waiting) = Queue::new(&LocalLogConfig::default());
         let router =
             Mutex::new(Some(member.consensus.spawn(Router::new(member.clone()).run(waiting))));
+
         let health = watch::Sender::new(Health::unavailable(no_leader()));
         let broker_state = watch::Sender::new(broker_monitor::current(&state, &member));
         let tasks = [
@@ -67,6 +68,7 @@ impl Frontend {
             tokio::spawn(monitor::monitor(Arc::clone(&state), member.clone(), health.clone())),
             tokio::spawn(rejection::probe_free_space(member.consensus.clone())),
         ];
+
         let table = Arc::new(NodeLogs::new(
             member.clone(),
             health.subscribe(),
@@ -76,11 +78,13 @@ impl Frontend {
         if let Some(scrub) = &state.vitals.scrub {
             disown_foreign_stores(&*table, scrub);
         }
+
         let coordinator = Arc::default();
         if let Some(metrics) = metrics {
             export_logs(&table, &coordinator, metrics);
             metrics::watch(metrics, &state, health.subscribe());
         }
+
         let read_index = ReadIndex::new(member.clone());
         let threads = Background::default();
         Frontend {

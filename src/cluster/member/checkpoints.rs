@@ -39,6 +39,7 @@ pub(crate) async fn run(state: Arc<NodeState>) {
     loop {
         sleep(INTERVAL).await;
         let Some(member) = state.member() else { continue };
+
         let looking = member.clone();
         let is_quiet = growth.at.elapsed() >= QUIET_TIME;
         let looked = spawn_blocking(move || {
@@ -53,6 +54,7 @@ pub(crate) async fn run(state: Arc<NodeState>) {
         });
         let Ok((is_due, limit, released, saved, written_bytes)) = looked.await else { continue };
         growth = growth.updated(written_bytes);
+
         let [last, last_released] = [&limit, &released].map(|it| it.clone().unwrap_or_default());
         let durable = member.consensus.replica().durable().last.map(|last| last.index);
         if last_released > durable {
@@ -60,6 +62,7 @@ pub(crate) async fn run(state: Arc<NodeState>) {
         } else {
             member.consensus.compact(is_due, last.max(last_released)).await;
         }
+
         let replica = Arc::clone(member.consensus.replica());
         let outcomes = spawn_blocking(move || replica.save_outcomes()).await.unwrap_or(Ok(()));
         match limit.and(released).and(saved).and(outcomes) {

@@ -183,6 +183,7 @@ impl Decider {
                 Decision::NeedsRebuild => self.rebuild(*id).await?,
             }
         };
+
         let own_limit = append.record_limit.or(settings.max_record_bytes);
         let limit = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = extent.append_offset;
@@ -209,6 +210,7 @@ impl Decider {
             append.records.count(),
             "the response would name other offsets than the records get"
         );
+
         let tail = self.tail(*id);
         tail.extent = extent;
         if let Some((claim, content)) = append.producer {

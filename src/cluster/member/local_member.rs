@@ -160,6 +160,7 @@ impl Member {
         {
             self.wait_until_caught_up(new, name).await?;
         }
+
         let lock = self.consensus.begin_change().await?;
         match change {
             Change::Add(name) if self.find(&name, true).is_some() => {

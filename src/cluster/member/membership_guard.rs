@@ -75,6 +75,7 @@ impl Member {
             added == Some(member.id) || member.is_voter && removed != Some(member.id)
         };
         let voters: Vec<peers::Member> = members.filter(votes).collect();
+
         let begun = Instant::now();
         let end = self.consensus.committed_end();
         self.consensus.trigger_heartbeat().await;
@@ -88,6 +89,7 @@ impl Member {
             if new.is_none() && voters.len() - missing.len() >= quorum {
                 break;
             }
+
             if begun.elapsed() > WAIT {
                 return Err(ChangeError::Rejected(match new {
                     Some(new) => self.unready(new.id, &new.name),
@@ -101,6 +103,7 @@ impl Member {
             }
             sleep(CHECK_INTERVAL).await;
         }
+
         // Nobody replicates to a leader that has removed itself, so it would never learn what became of its requests.
         // The caller retries at the successor.
         if removed == Some(self.id()) {
@@ -110,6 +113,7 @@ impl Member {
                 return Err(ChangeError::NotLeader);
             }
         }
+
         // A leader that has lost its quorum meanwhile would append a change that may never finish.
         match self.consensus.leader() {
             Some(leader) if leader == self.id() => {

@@ -165,11 +165,13 @@ impl NodeState {
             damage: Arc::clone(&self.damage),
             quorum: Default::default(),
         };
+
         let replica = Arc::new(replica);
         let thread = self.thread.clone();
         let started = Consensus::start(replica, links.clone(), self.config.timing, thread).await;
         let consensus =
             started.map_err(|error| failed("start Raft in", &self.config.dir, error))?;
+
         let disk = Arc::new(Disk::new(
             self.config.dir.clone(),
             self.config.watermarks,
@@ -178,6 +180,7 @@ impl NodeState {
         // The leader's first entries may come before the monitor's first measurement.
         let measured = Arc::clone(&disk);
         spawn_blocking(move || measured.measure()).await.map_err(|_| LogError::Panicked)?;
+
         let max_record_bytes = self.config.log.max_record_bytes;
         let sequencer =
             Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk))
@@ -227,6 +230,7 @@ impl NodeState {
             is_stopping: *self.is_stopping.borrow(),
             ..NodeInfo::default()
         };
+
         let Some(member) = self.member() else { return info };
         let status = member.consensus.status();
         let unavailable_reason = status.problem().unwrap_or_default();
@@ -238,6 +242,7 @@ impl NodeState {
                 other.address = address;
             }
         }
+
         let identity = member.consensus.wal().identity();
         let visible = *member.consensus.visible().borrow();
         let (disk_percent, disk_low_percent) = match member.disk.rejection() {
@@ -246,6 +251,7 @@ impl NodeState {
             }
             _ => (0, 0),
         };
+
         NodeInfo {
             cluster: identity.cluster,
             id: identity.node,

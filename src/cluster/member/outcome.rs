@@ -123,12 +123,14 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
         ) => name.clone(),
         _ => String::new(),
     };
+
     let numbers = rejection.numbers();
     let nth = |number: usize| numbers.get(number).map_or(0, |(_, value)| *value);
     let code = rejection.code().to_owned();
     let number = nth(0);
     let max = nth(1);
     let numbers = numbers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+
     let message = rejection.to_string();
     let reason = rejection.transaction_error().map(to_reason);
     let transaction = reason.map(|reason| peers::TransactionRejection { reason: Some(reason) });
@@ -172,6 +174,7 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
     if let Some(reason) = transaction.and_then(|transaction| transaction.reason) {
         return LogError::from(from_reason(reason)).into();
     }
+
     let optional = |name| numbers.get(name).copied().map(Offset);
     let offset = Offset(number);
     let percent = |number| u8::try_from(number).unwrap_or(100);

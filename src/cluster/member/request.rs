@@ -182,6 +182,7 @@ impl Request {
             let change = TransactionChange::Abort { started_us: None, new_producer_id };
             return Some(Request::Transaction { term: None, id, change });
         }
+
         let producer = match message.producer {
             Some(producer) => Some(to_producer(&producer)?),
             None => None,
@@ -244,6 +245,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         cursors,
         ..peers::CatalogChange::default()
     };
+
     Some(match change {
         Change::Create { name, id, settings, .. } => {
             of_log(Kind::Create, name, *id, SettingsChange::to(*settings))
@@ -312,6 +314,7 @@ fn to_change(message: peers::CatalogChange) -> Option<Change> {
     let (name, id) = to_log(message.log)?;
     let change = to_settings(&message.settings);
     let mut updates = message.cursors.into_iter().map(to_update).collect::<Option<Vec<_>>>()?;
+
     Some(match kind {
         // The leader has its own limit.
         Kind::Create => Change::Create { name, id, settings: change.settings(), max_logs: 0 },

@@ -210,6 +210,7 @@ impl Sequencer {
             | Request::DeleteRecords { .. }
             | Request::Trim { .. } => CURSOR_BYTES,
         };
+
         // The other requests may be what frees space.
         let needs_space = match request {
             Request::Append { .. } | Request::Change(Change::Create { .. }) => true,
@@ -220,6 +221,7 @@ impl Sequencer {
         if needs_space && let Some(rejection) = self.disk.rejection_as_leader() {
             return Err(rejection);
         }
+
         match n_bytes {
             bytes @ ..=MAX_REQUEST_BYTES => Ok(bytes),
             bytes => Err(ServiceError::BatchTooLarge { bytes, max: MAX_REQUEST_BYTES }),
@@ -334,12 +336,14 @@ impl Rounds {
             }
             _ => Growth::default(),
         };
+
         match disk.reserve(growth.into(), Claimant::Leader).await {
             Ok(reservation) => proposal.reservation = Some(reservation),
             Err(rejection) => {
                 return deliver(vec![proposal], Ok(vec![Outcome::Rejected(rejection)]));
             }
         }
+
         if self.gathered_bytes + proposal.n_bytes > SHARED_BYTES && !self.gathered.is_empty() {
             self.propose().await;
         }
@@ -373,6 +377,7 @@ impl Rounds {
         else {
             return deliver(proposals, Err(ProposeError::NotLeader));
         };
+
         if self.in_flight.is_empty() {
             decider.limit_memory();
         }
@@ -385,6 +390,7 @@ impl Rounds {
             self.pauses.update(request, &outcome);
             outcomes.push(outcome);
         }
+
         let stored_bytes = decider.compressed_batch_bytes();
         let mut round = Bytes::from(decider.finish_round());
         let first_round = *first_round;
@@ -392,6 +398,7 @@ impl Rounds {
         if stored_bytes <= round.len() / 4 {
             round = self.compress(round).await;
         }
+
         let executed = self.consensus.propose(round).await;
         self.progress = Instant::now();
         self.in_flight.push(Box::pin(async move {

@@ -171,12 +171,14 @@ impl Member {
         let entry = Arc::new(entry);
         let mut counted = replica.lacks(entry.id, extent).start;
         let _directory = self.reserve_for_copy(Space::LOG).await?;
+
         let mut is_stale = false;
         loop {
             let opened = (Arc::clone(replica), Arc::clone(catalog), Arc::clone(&entry));
             let open = if is_stale { Replica::copy_afresh } else { Replica::copy };
             let copy = blocking(move || open(&opened.0, &opened.1, &opened.2, extent)).await?;
             self.receiving.note_skipped(copy.missing().start.0.saturating_sub(counted.0));
+
             match self.fill(&mut source, entry.id, copy).await? {
                 Filled::Whole => return Ok((entry.id, extent)),
                 Filled::Stale if !is_stale => is_stale = true,
@@ -207,6 +209,7 @@ impl Member {
             if copy.is_stale_for(&frames) {
                 return blocking(move || copy.close()).await.and(Ok(Filled::Stale));
             }
+
             let next_offset = frames.end();
             let start = copy.missing().start;
             let space = Space { n_bytes: frames.bytes.len() as u64, n_inodes: 0 };
@@ -214,6 +217,7 @@ impl Member {
                 Ok(reservation) => reservation,
                 Err(status) => return blocking(move || copy.close()).await.and(Err(status)),
             };
+
             let written = blocking(move || {
                 let _reservation = reservation;
                 copy.append(&frames).map(|()| copy)
@@ -225,6 +229,7 @@ impl Member {
             fetched = next;
             self.receiving.note_copied(n_records(start..copy.missing().start));
         }
+
         let copied = copy.missing().start;
         let filled = if copy.needs_later_snapshot() { Filled::Short } else { Filled::Whole };
         let producers = if copied == end && end > Offset(0) && !copy.needs_later_snapshot() {
@@ -235,6 +240,7 @@ impl Member {
         let table = producers.clone().unwrap_or_default();
         blocking(move || copy.save_producers(&table).and_then(|()| copy.close())).await?;
         producers?;
+
         let lowest = fetched?.and_then(|frames| frames.lowest_offset).map(Offset);
         Ok(lowest.map_or(filled, |lowest| Filled::Removed { copied, lowest }))
     }

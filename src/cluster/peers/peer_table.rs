@@ -146,6 +146,7 @@ impl PeerTable {
         if info.id == 0 {
             return;
         }
+
         let mut all = self.all.lock();
         let peer = all.entry(info.id).or_default();
         let incarnation = Incarnation::from(info.incarnation);
@@ -161,12 +162,14 @@ impl PeerTable {
             if is_earlier || gossip.is_some_and(is_late) {
                 return;
             }
+
             let is_copy = peer.fencing.is_last_number(incarnation)
                 && gossip.is_some_and(|gossip| gossip.peer_address != info.peer_address);
             let fence_reason = if is_copy { FenceReason::CopiedDisk } else { FenceReason::OldDisk };
             peer.fencing.set_fenced(&info.name, fence_reason);
             return;
         }
+
         // A peer that doesn't know of a fence could make a quorum with the fenced node.
         let is_fenced = peer.fence_reason().is_some();
         let reports = if is_fenced { Vec::new() } else { info.reports.clone() };
@@ -174,6 +177,7 @@ impl PeerTable {
         peer.release.version.clone_from(&info.version);
         peer.gossip = Some((info, Instant::now()));
         peer.last_contact = Some(Instant::now());
+
         for report in reports {
             if let Some(fence_reason) = FenceReason::from_message(report.fence()) {
                 all.entry(report.id).or_default().fencing.set_fenced(&report.name, fence_reason);

@@ -71,12 +71,14 @@ impl Consensus {
         let log = SharedLog::new(replica);
         let store = LogStore::new(log.clone(), Some(links.clone()))?;
         let machine = StateMachine(log.clone());
+
         let peer_table = Arc::clone(&links.peer_table);
         let quorum = links.quorum.clone();
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
         // openraft spawns its tasks on the runtime that creates it.
         let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
         let raft = raft.map_err(stopped)?;
+
         let leader_timeout = 2 * timing.election;
         log.watch_metrics(raft.server_metrics());
         quorum.watch(raft.metrics(), leader_timeout);
@@ -90,6 +92,7 @@ impl Consensus {
             changing: Arc::default(),
             transferring: Arc::default(),
         };
+
         // Once openraft responds, its metrics have the membership.
         consensus.raft.is_initialized().await.map_err(stopped)?;
         consensus.log.disk_full.allow_waits();

@@ -105,6 +105,7 @@ impl Consensus {
         let leader = self.leader();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
+
         let membership = metrics.membership_config.membership();
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let member = |(id, peer): (&u64, &Peer)| Member {
@@ -121,12 +122,14 @@ impl Consensus {
             ServerState::Leader => Role::Leader,
             ServerState::Shutdown => Role::Unspecified,
         };
+
         let ended = metrics.running_state.as_ref().err().map(cause_of);
         let ended = ended.or_else(|| self.has_panicked().then(|| PANICKED.to_owned()));
         // openraft learns of this only with the next entry.
         let ended = ended.or_else(|| self.replica().failure().map(LogError::to_string));
         let cause = |error| self.wal().refusal().map_or(error, |cause| cause.to_string());
         let fenced = || self.peer_table.block_reason(metrics.id).map(str::to_owned);
+
         RaftStatus {
             role,
             term: metrics.current_term,

@@ -33,6 +33,7 @@ pub(crate) async fn route(
             let result = if in_doubt.is_some() { "may still be made" } else { "wasn't made" };
             return Err(format!("the cluster has no leader, so the change {result}"));
         };
+
         let is_done =
             |now: &NodeInfo| in_doubt.as_ref().is_some_and(|then| is_done(&change, then, now));
         if is_done(&leader) {
@@ -53,6 +54,7 @@ pub(crate) async fn route(
                 Err(ChangeError::NotLeader) => drop(in_doubt.get_or_insert(leader)),
             }
         }
+
         sleep(POLL_INTERVAL).await;
         if Instant::now() > deadline + LEADER_WAIT {
             return Err("no leader has committed the change yet; it may still be made".to_owned());

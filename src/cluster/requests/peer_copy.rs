@@ -61,6 +61,7 @@ pub(crate) async fn scan_from_peer(
     if start < outcomes.complete_from() {
         return None;
     }
+
     let end = limits.end.unwrap_or(rest.end).min(rest.end).min(start.plus(MAX_OFFSETS));
     let mut readable_at = None;
     for peer in peers(member) {
@@ -76,6 +77,7 @@ pub(crate) async fn scan_from_peer(
         let Ok(Ok(response)) = timeout(RPC_TIMEOUT, client.get_frames(request)).await else {
             continue;
         };
+
         let frames = Frames::from(response.into_inner());
         if frames.next > start
             && frames.may_patch(start, own, rest.end)
@@ -85,6 +87,7 @@ pub(crate) async fn scan_from_peer(
         }
         readable_at = Some(peer);
     }
+
     *member.links.damage.better_peer.lock() = readable_at;
     None
 }

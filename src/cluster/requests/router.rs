@@ -85,6 +85,7 @@ impl Router {
         let mut is_drained = false;
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         while !is_drained || !self.in_flight.is_empty() || !self.to_retry.is_empty() {
             if queue.is_closed()
                 && *end.get_or_insert_with(|| Instant::now() + CLOSE_WAIT) <= Instant::now()
@@ -92,6 +93,7 @@ impl Router {
                 break;
             }
             self.reject_expired();
+
             let takes_more = !is_drained && self.takes_from(&queue);
             tokio::select! {
                 biased;
@@ -111,6 +113,7 @@ impl Router {
                 else => self.retry().await,
             }
         }
+
         // Requests in flight are dropped, so their clients get `answer_lost`.
         for routed in mem::take(&mut self.to_retry).into_values() {
             routed.submission.respond(Outcome::NotLeader);

@@ -89,6 +89,7 @@ impl<'a> Reader<'a> {
     fn value(&mut self, type_index: usize, depth: usize) -> Result<()> {
         check_depth(depth)?;
         self.json.check_room(1)?;
+
         let types = self.types;
         match &types[type_index] {
             Type::Null => self.json.raw("null"),

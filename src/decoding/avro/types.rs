@@ -214,6 +214,7 @@ impl Parser {
         let namespace = object.get("namespace").and_then(Value::as_str).unwrap_or(enclosing);
         let name: Arc<str> = full_name(name_of(object)?, namespace).into();
         check_name(name.len())?;
+
         let index =
             self.add(Type::Record { name: name.clone(), fields: Vec::new(), is_decimal: false });
         self.document.by_full_name.insert(name.clone(), index);
@@ -223,6 +224,7 @@ impl Parser {
             fingerprints
                 .insert(index, BuildHasherDefault::<DefaultHasher>::new().hash_one(content));
         }
+
         self.document.types[index] = match kind {
             "enum" => Type::Enum(symbols(object)?),
             "fixed" => {

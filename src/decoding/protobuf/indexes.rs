@@ -61,6 +61,7 @@ pub(in crate::decoding) fn decode_framed(
             (Err(error), _) => return Err(error),
         }
     }
+
     match (fitting, first_mismatch) {
         (Some((message, mut reading)), _) => {
             reading.caveats.extend(other_reading(schema, message, framed, indexed.as_ref()));

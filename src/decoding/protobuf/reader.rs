@@ -161,6 +161,7 @@ impl<'a> Reader<'a> {
         check_depth(depth)?;
         let mut entries = self.split(id, bytes, depth)?;
         let message = self.schema.message(id);
+
         let seconds = || last(&entries, 1).bits.cast_signed();
         let nanos = || last(&entries, 2).bits as i32;
         let text = match (message.form, &message.fields[..]) {
@@ -184,6 +185,7 @@ impl<'a> Reader<'a> {
             self.json.scalar(text);
             return Ok(());
         }
+
         self.json.raw("{");
         self.fields(id, entries, depth)?;
         self.json.raw("}");
@@ -257,6 +259,7 @@ impl<'a> Reader<'a> {
         let [Field { kind: FieldKind::Scalar(key_type), .. }, value_field] = &fields[..] else {
             unreachable!("a file has only valid entries of maps")
         };
+
         let mut sorted = BTreeMap::new();
         for pair in pairs {
             let entries = self.split(id, pair.bytes, depth)?;
@@ -266,6 +269,7 @@ impl<'a> Reader<'a> {
             let key = last(&entries, 1);
             sorted.insert((key.integer(*key_type), key.text()?), last(&entries, 2));
         }
+
         self.json.raw("{");
         for ((number, text), raw) in sorted {
             match key_type {

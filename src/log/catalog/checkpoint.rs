@@ -99,9 +99,11 @@ impl Checkpoint {
                     message.bytes(3, members);
                 });
             }
+
             message.fixed_64(7, self.last_round);
             message.number(8, self.n_appended);
             message.number(9, self.is_installed.into());
+
             codec::write_groups(message, 10, &self.catalog);
             codec::transactions::write_states(message, 11, &self.catalog);
             codec::write_bucket(message, 12, &self.catalog);
@@ -177,6 +179,7 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             Arc::new(catalog)
         },
     };
+
     let mut ids = Vec::from_iter(checkpoint.catalog.stored_logs().map(|log| log.id));
     ids.sort_unstable();
     if logs.iter().map(|(id, _)| *id).eq(ids) { Ok(checkpoint) } else { Err(MALFORMED) }

@@ -92,7 +92,7 @@ impl LogSummary {
 }
 
 impl Catalog {
-    /// The codec with which fetches of a log's topic are compressed. `None` if they are plain.
+    /// The codec with which fetches of a log's topic are compressed. `None` if they aren't compressed.
     pub(crate) fn codec(&self, log: &LogName) -> Option<BatchCodec> {
         self.get(&log.topic_name()).ok()?.compression().codec
     }

@@ -53,6 +53,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
     if let Some(log) = log {
         message.bytes(2, log.as_str().as_bytes());
     }
+
     match edit {
         Edit::SetBucket(state) => message.message(3, |message| state.write(message)),
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
@@ -107,6 +108,7 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     if message.flag(SMALL_BATCHES_FIELD)? {
         return Ok(Edit::MarkSmallBatches);
     }
+
     let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
     let log = message.bytes(2)?.map(text).transpose()?;
     let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
@@ -125,6 +127,7 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     if message.flag(6)? {
         return if log.is_none() { Ok(Edit::MarkCompressedBatches) } else { Err(MALFORMED) };
     }
+
     let set = message.message(7, codec::read_cursor)?;
     let deleted = message.bytes(8)?.map(text).transpose()?;
     let group = message.message(9, codec::read_group)?;

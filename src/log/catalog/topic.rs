@@ -135,6 +135,7 @@ impl Catalog {
     ) -> Result<Vec<Change>, CatalogError> {
         let topic = &change.topic;
         topic.check_changeable_topic()?;
+
         let mut plan = match change.action {
             TopicAction::Create { .. } if self.get(topic).is_ok() => {
                 return Err(CatalogError::TopicExists { name: topic.to_string() });
@@ -153,6 +154,7 @@ impl Catalog {
                 // A node closes each log that it configures.
                 let changed = logs.iter().filter(|_| settings != SettingsChange::default());
                 let mut plan = Vec::from_iter(changed.map(configure));
+
                 let n_existing = count_partitions(logs.iter().map(|log| &log.name));
                 if let Some(end) = n_partitions.filter(|end| *end != n_existing) {
                     let settings = logs[0].definition.settings_after(logs[0].settings, settings);
@@ -165,10 +167,12 @@ impl Catalog {
                 self.logs_to_change(change)?.into_iter().map(delete).collect()
             }
         };
+
         let mut planned = self.clone();
         for change in &plan {
             planned.apply(change)?;
         }
+
         // A topic that needs no definition gets no such change, which version 0.1.2 couldn't read.
         let is_changed =
             |log: &&LogEntry| log.definition.changed(&change.definition) != log.definition;

@@ -23,6 +23,7 @@ pub(super) fn check_all(
     let n_threads = thread::available_parallelism().map_or(1, usize::from).min(segments.len());
     let unchecked = Mutex::new(VecDeque::from(segments));
     let checks = Mutex::new(Vec::new());
+
     // All slots are taken before any thread starts. Otherwise the first thread could start read-ahead on the CPU that
     // the second one needs.
     let _slots: Vec<ProcessorSlot> = (0..n_threads).map_while(|_| ProcessorSlot::take()).collect();
@@ -38,6 +39,7 @@ pub(super) fn check_all(
             checks.lock().push(check);
         }
     };
+
     thread::scope(|scope| {
         for _ in 1..n_threads {
             // If this thread can't be spawned, the other threads check all segments.
@@ -45,6 +47,7 @@ pub(super) fn check_all(
         }
         work();
     });
+
     let mut checks = checks.into_inner();
     // A live writer may have removed an old segment after it was listed.
     checks.retain(|check| !(live_writer && check.as_ref().is_err_and(LogError::is_not_found)));
@@ -52,6 +55,7 @@ pub(super) fn check_all(
     checks.sort_by_key(|SegmentCheck { examined, .. }| {
         (examined.base(), examined.pack.is_none(), Reverse(examined.next()))
     });
+
     for SegmentCheck { examined, .. } in checks.iter_mut().filter(|_| live_writer) {
         // The writer is about to replace the index.
         if let State::StalePack { has_intact_outline: true } = examined.state {

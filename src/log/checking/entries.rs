@@ -21,6 +21,7 @@ pub(super) fn findings(
     if !raft.is_member()? {
         return Ok(if live_writer { Vec::new() } else { Vec::from_iter(losses::find(dir)?) });
     }
+
     let mut findings = Vec::new();
     let mut note = |error: LogError| match error {
         LogError::MemberDamaged { .. } => {
@@ -29,6 +30,7 @@ pub(super) fn findings(
         }
         error => Err(error),
     };
+
     Identity::load(&raft).map(drop).or_else(&mut note)?;
     Vote::load(&raft).map(drop).or_else(&mut note)?;
     match ControlLog::load(&raft) {
@@ -39,6 +41,7 @@ pub(super) fn findings(
         Ok(_) => {}
         Err(error) => note(error)?,
     }
+
     if !live_writer && findings.iter().all(|finding| finding.kind != FindingKind::MemberFile) {
         findings.extend(losses::find(dir)?.or(old_vote(&raft, checks)?));
     }
@@ -73,6 +76,7 @@ fn missing_entries(dir: &LogDir, controls: &ControlLog, checks: &[SegmentCheck])
         jumps.extend(inside);
         last = its_last.map(|(id, _)| id).or(last);
     }
+
     let is_missing = |jump: &&Jump| {
         let id = jump.to.id;
         if snapshot.is_some_and(|snapshot| id.index <= snapshot.index) {
@@ -82,6 +86,7 @@ fn missing_entries(dir: &LogDir, controls: &ControlLog, checks: &[SegmentCheck])
         let next = from.map_or(0, |from| from.index.saturating_add(1));
         from.is_some_and(|from| from.term > id.term) || !controls.fills(next, id.index)
     };
+
     let finding = |jump: &Jump| Finding {
         kind: FindingKind::MissingEntry,
         segment: jump.to.segment,

@@ -114,6 +114,7 @@ impl Records {
         let before_control =
             controls.entries().last_key_value().map(|(_, entry)| entry.next_offset);
         let end = before_control.unwrap_or(start).max(watermark.next_offset);
+
         let is_overwritten = |batch: EntryId| {
             let before = controls.entries().range(..=batch.index).next_back();
             before.is_some_and(|(_, entry)| entry.id.term > batch.term)
@@ -122,6 +123,7 @@ impl Records {
             let last = to.0 - 1;
             (from, format!("records {from} to {last} are missing, which the node had acknowledged"))
         };
+
         let (offset, message) = if next < end {
             missing(next, end)
         } else if lowest > start {

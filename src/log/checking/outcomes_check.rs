@@ -42,11 +42,13 @@ pub(super) fn finding(
     let sources = watch.look()?;
     let path = dir.path.join(OUTCOMES_FILE);
     let kind = FindingKind::UnknownOutcomes;
+
     if let Some(reason) = sources.damage() {
         let message = format!("{} can't be used, since {reason}", path.display());
         let finding = Finding::of_node(kind, lowest_offset, message);
         return Ok((!is_being_replaced(dir)?).then_some(finding));
     }
+
     if let Some((number, offset)) = find_ownerless(dir, &sources)? {
         let message = format!(
             "transaction {number} of this log is open, but has no transactional id that could end it: the catalog \
@@ -54,6 +56,7 @@ pub(super) fn finding(
         );
         return Ok(Some(Finding::of_node(kind, offset, message)));
     }
+
     let Some(NumberedRecord { number, segment, offset, position }) = highest else {
         return Ok(None);
     };

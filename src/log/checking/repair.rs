@@ -124,8 +124,10 @@ pub(in crate::log) fn carry_out(
     let mut lock = WriterLock::take(&dir)?;
     // Again, since a node may have been created while this waited for the lock.
     RaftDir::reject_member(&dir)?;
+
     let (mut repaired, unrepairable) =
         repair_segments(&dir, catalog, &mut lock, consent, quarantine)?;
+
     if let Some(offsets) = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, catalog))? {
         match consent {
             Consent::Lossless => repaired.left.push(RepairStep::AcceptLostStart { offsets }),
@@ -135,6 +137,7 @@ pub(in crate::log) fn carry_out(
             }
         }
     }
+
     let incomplete = incomplete_copies(&dir)?;
     if !incomplete.is_empty() {
         match consent {
@@ -165,6 +168,7 @@ fn repair_segments(
         repaired.left = lossy;
         return Ok((repaired, unrepairable));
     }
+
     let mut quarantine = Quarantine::create(dir, quarantine)?;
     if lossy.contains(&RepairStep::AcceptUnknownOutcomes) {
         let lowest = planned.kept.first().map_or(Offset(0), |first| first.base());
@@ -175,6 +179,7 @@ fn repair_segments(
     if lossy.iter().any(|step| matches!(step, RepairStep::AbortTransactions { .. })) {
         repair_outcomes::abort_open(dir)?;
     }
+
     // The table may list records that are about to be discarded.
     dir.remove_producers()?;
     recover::remove_shadowed(dir, &mut planned)?;
@@ -185,6 +190,7 @@ fn repair_segments(
     rewrite::rewrite_damaged(dir, &planned, &mut quarantine)?;
     lock.cover(dir)?;
     repaired.quarantine = Some(quarantine.into_path());
+
     // Rewritten segments have no index yet, and those that weren't closed still need recovery.
     let Checked { mut planned, unrepairable, .. } = check(dir, catalog)?;
     recover::apply(dir, &mut planned)?;

@@ -68,11 +68,13 @@ pub(super) fn accept_unknown(
         Err(error) if error.is_not_found() => {}
         kept => kept?,
     }
+
     let mut watch = OutcomeWatch::new(dir, None);
     let sources = watch.look()?;
     let mut file = sources.file.unwrap_or_default();
     file.deleted_to = file.deleted_to.max(sources.deleted_to);
     let mut numbers = sources.catalog.unwrap_or_default();
+
     // A node's checkpoint is older than its files, and stays as it is.
     if !watch.is_on_node()? {
         let log = CatalogEntry::find(dir)?;
@@ -88,6 +90,7 @@ pub(super) fn accept_unknown(
             file.update(|catalog| catalog.put_numbers(&entry.name, numbers.clone()))?;
         }
     }
+
     let offsets = EvictionWatch::new(dir, None).log_start(offsets.start)?..offsets.end;
     Outcomes { is_backup: false, ..file.following(&numbers).folded(offsets) }.save(dir)
 }

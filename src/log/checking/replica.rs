@@ -75,6 +75,7 @@ pub(in crate::log) fn check_log(
         };
         damaged(root, format!("{finding}, which the node had acknowledged"))
     };
+
     let listed = match dir.list() {
         Err(LogError::NoSuchLog { .. }) => Vec::new(),
         listed => listed?.segments,
@@ -86,10 +87,12 @@ pub(in crate::log) fn check_log(
     if let Some(damage) = plan.recovery.damage.first() {
         return Err(damaged(root, damage.to_string()));
     }
+
     let mut segments = Vec::from_iter(plan.kept.iter().map(|kept| {
         let plain = info(kept.base(), kept.next(), kept.extent.end);
         if kept.pack.is_some() { SegmentInfo { index_bytes: ENTRY_BYTES, ..plain } } else { plain }
     }));
+
     let has_last = listed.iter().any(|files| files.base == log.segment && files.has_store);
     let first = segments.first().map_or(log.segment, |first| first.base_offset);
     let sealed_end = segments.last().map_or(log.segment, |last| last.next_offset);
@@ -100,6 +103,7 @@ pub(in crate::log) fn check_log(
     } else if !has_last || !reaches_its_end(dir, log)? {
         return Err(missing(log.segment, log.extent.append_offset));
     }
+
     segments.push(log.last_segment());
     Ok(segments)
 }

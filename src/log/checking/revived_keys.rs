@@ -32,6 +32,7 @@ pub(super) fn findings(
     if suspects.is_empty() {
         return Ok(Vec::new());
     }
+
     // No reader gets the records before this offset, so a backup or a node may keep them without their markers.
     let start = watch.deleted_to()?.max(node.and_then(trimmed_to).unwrap_or_default());
     let mut findings = Vec::new();

@@ -143,6 +143,7 @@ fn copy_records(
         let mut cursor = FrameCursor::new(Arc::clone(store), segment.base(), start);
         let hints = Index::read(index.as_ref());
         let end = segment.extent.end;
+
         while cursor.expected() < offsets.end {
             if let Some(stored) = whole_batch(&mut cursor, &offsets, end) {
                 output.put_tombstones(next..stored.batch.offset)?;
@@ -151,6 +152,7 @@ fn copy_records(
                 cursor.advance_in_batch(next);
                 continue;
             }
+
             match cursor.next(end).map(|record| (record.offset, record.frame_bytes)) {
                 Ok((offset, _)) if offset < offsets.start => {}
                 Ok((offset, n_bytes)) => {
@@ -167,6 +169,7 @@ fn copy_records(
             }
         }
     }
+
     output.put_tombstones(next..offsets.end)
 }
 

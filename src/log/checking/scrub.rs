@@ -137,6 +137,7 @@ impl ScrubbedDir {
             _ => return None,
         };
         let base = path.file_name()?.to_str()?.strip_suffix(".store")?.parse().ok()?;
+
         let foreign = match error {
             LogError::Corrupt(Corruption {
                 reason: CorruptReason::Foreign { expected, found },
@@ -146,6 +147,7 @@ impl ScrubbedDir {
         };
         let reason = error.to_string();
         let damage = FileDamage { segment: Some(Offset(base)), offsets, reason, foreign };
+
         let dir = LogDir { path: path.parent()?.to_owned(), ..self.folder.root.clone() };
         if dir.path == self.folder.root.path {
             return Some((LogId::default(), LogName::default().to_string(), damage));
@@ -208,6 +210,7 @@ pub(in crate::log) fn check_store(
             );
             return Ok(damaged(base, base..segment.next_offset, reason));
         }
+
         let file = Arc::clone(&store);
         let report = examine_known(dir, base, extent, file, depth, &mut || {
             let n_bytes = store.take_read_bytes();
@@ -220,6 +223,7 @@ pub(in crate::log) fn check_store(
         }
         Ok(judge(&report?, segment, &path))
     });
+
     match checked.map_err(|error| LogError::io("read", &path, error)) {
         Err(error) if error.is_not_found() || error.is_disk_fault() => {
             Ok(damaged(base, base..segment.next_offset, error.to_string()))

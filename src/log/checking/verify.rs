@@ -112,12 +112,14 @@ pub(in crate::log) fn verify_in(
         checks = check_all(&dir, live_writer, progress)?;
     }
     checks.dedup_by(|later, earlier| earlier.examined.shadows(&later.examined));
+
     let mut findings = findings_between_segments(&dir, &checks);
     let node = node_with_wal(&dir)?;
     let of_node = match node {
         Some(_) => Vec::new(),
         None => entries::findings(&dir, &checks, live_writer)?,
     };
+
     let counts: Vec<Counts> = checks.iter().map(|check| check.counts).collect();
     let sum = |count: fn(&Counts) -> u64| counts.iter().map(count).sum();
     let highest = checks.iter().filter_map(|check| check.highest_numbered);
@@ -129,6 +131,7 @@ pub(in crate::log) fn verify_in(
         untold += check.n_unlisted;
         examined.push(check.examined);
     }
+
     let mut planned = recover::make_plan(&dir, examined);
     if !live_writer && node.is_none() {
         planned.check_bounds(&dir, bounds);
@@ -139,6 +142,7 @@ pub(in crate::log) fn verify_in(
         findings.retain(|finding| !finding.kind.is_damage());
     }
     findings.extend(of_node);
+
     let mut watch = OutcomeWatch::new(&dir, catalog);
     if let Some((root, id)) = &node {
         compare_with_checkpoint(root, (&dir, *id), catalog, &mut findings)?;
@@ -151,6 +155,7 @@ pub(in crate::log) fn verify_in(
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.extend(incomplete_copy(&dir, lowest_offset));
     findings.sort_by_key(|finding| (finding.segment, finding.position, finding.offset));
+
     let is_damaged = !planned.recovery.damage.is_empty();
     let steps = if is_damaged { repair_plan::plan(&planned) } else { Vec::new() };
     let report = Report {
@@ -207,6 +212,7 @@ fn compare_with_checkpoint(
             let staged = replacement::find(dir, &checkpoint)?;
             replica::check_log(root, staged.as_ref().unwrap_or(dir), log)?;
         }
+
         if id != LogId::default() {
             return Ok(());
         }
@@ -219,6 +225,7 @@ fn compare_with_checkpoint(
             .extend(damage.map(|found| losses::of_file(&format!("in the WAL, {}", found.message))));
         Ok(())
     };
+
     match compare() {
         Err(LogError::NodeDamaged { finding, .. }) => {
             findings.push(Finding::of_node(FindingKind::MissingEntry, Offset(0), finding));
@@ -264,6 +271,7 @@ fn planned_findings(dir: &LogDir, planned: &RecoveryPlan) -> Vec<Finding> {
             dir.store_path(files.base).display()
         ),
     }));
+
     for segment in &planned.kept {
         let mut path = dir.index_path(segment.base());
         let (kind, what) = if let State::StalePack { has_intact_outline: false } = segment.state {

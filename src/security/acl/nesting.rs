@@ -25,6 +25,7 @@ pub(super) fn check(expression: &str) -> Result<(), String> {
     while let Some(token) = first_token(rest, is_plain) {
         is_plain &= !UNPARSED.iter().any(|start| rest.starts_with(start));
         rest = &rest[token.len()..];
+
         match token {
             "(" | "[" | "{" => depth += 1,
             ")" | "]" | "}" if is_plain => depth = depth.saturating_sub(1),
@@ -33,6 +34,7 @@ pub(super) fn check(expression: &str) -> Result<(), String> {
         }
         // A step in a chain of fields takes about twice the stack of another operator.
         n_operators += if token == "." { 2 } else { usize::from(is_operator(token)) };
+
         if depth > MAX_DEPTH {
             return Err(format!(
                 "is nested too deeply: it may have at most {MAX_DEPTH} levels of parentheses"

@@ -49,6 +49,7 @@ impl Policy {
             if text.trim_start_matches('"').starts_with('#') {
                 continue;
             }
+
             let line = index + 1;
             let error = |reason| {
                 let reason = wrong_separator(text).unwrap_or(reason);
@@ -62,6 +63,7 @@ impl Policy {
             if fields.is_empty() {
                 continue;
             }
+
             check(&fields, model).map_err(error)?;
             if !known.insert(fields.clone()) {
                 continue;
@@ -73,6 +75,7 @@ impl Policy {
                 policy.rules.push((fields, Arc::new(rule)));
             }
         }
+
         if let Some(at) =
             model.fields("p").and_then(|names| names.iter().position(|name| *name == "priority"))
         {
@@ -98,6 +101,7 @@ fn check(fields: &[String], model: &Model) -> Result<(), String> {
             "a rule is `{rule_type}, {names}`; this one has {n_fields} fields after the `{rule_type}`"
         ));
     }
+
     for (name, value) in names.into_iter().zip(fields) {
         if rule_type == "p" {
             model.expressions.check(name, value)?;

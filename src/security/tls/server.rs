@@ -118,6 +118,7 @@ impl FileSource for TlsFiles {
     fn build(&self, contents: &ServerFileContents) -> Result<ServerSetup, TlsError> {
         let (chain, key) = self.identity.parse(&contents.identity)?;
         let validity = Validity::of_chain(&chain, &self.identity.cert)?;
+
         let provider = provider();
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&VERSIONS)
@@ -127,6 +128,7 @@ impl FileSource for TlsFiles {
             .with_no_client_auth()
             .with_single_cert(chain.clone(), key)
             .map_err(|error| self.identity.map_error(&error))?;
+
         let client_ca = self.client_ca.as_deref().zip(contents.client_ca.as_deref());
         let client_roots =
             client_ca.map(|(path, bytes)| pem::ca_certificates(path, bytes)).transpose()?;
@@ -141,6 +143,7 @@ impl FileSource for TlsFiles {
         if client_ca.is_some() {
             disable_resumption(&mut config);
         }
+
         validity.warn_unless_now(&self.identity.cert);
         Ok(ServerSetup {
             config,

@@ -65,6 +65,7 @@ fn private_pem(pem: &[u8]) -> Result<(Algorithm, EncodingKey), String> {
         }
         label => return Err(format!("has a `{}`, not a `PRIVATE KEY`", label.escape_debug())),
     }
+
     let (algorithm, key) = if let Ok(key) = EncodingKey::from_ed_pem(pem) {
         (Algorithm::EdDsa, key)
     } else if let Ok(key) = EncodingKey::from_ec_pem(pem) {
@@ -74,6 +75,7 @@ fn private_pem(pem: &[u8]) -> Result<(Algorithm, EncodingKey), String> {
     } else {
         return Err("it is for none of Ed25519, P-256, RSA".into());
     };
+
     // Some keys fail only when they sign: those on another curve, and RSA keys that are too short.
     match jsonwebtoken::crypto::sign(b"", &key, algorithm.to_jsonwebtoken()) {
         Ok(_signature) => Ok((algorithm, key)),

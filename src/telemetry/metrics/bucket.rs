@@ -50,6 +50,7 @@ impl Collector for BucketCollector {
                 node has this metric, even without a bucket";
             gauge(&mut encoder, "proglog_bucket_problems", help, n_problems as f64)?;
         }
+
         let Some(BucketRequests { by_method, n_failed }) = requests else { return Ok(()) };
         let n_requests = Vec::from_iter(
             by_method.into_iter().map(|(method, count)| (vec![("method", method)], count)),
@@ -60,6 +61,7 @@ impl Collector for BucketCollector {
         family(&mut encoder, ("proglog_bucket_requests", help), series, MetricType::Counter)?;
         let help = "Requests to the bucket that have failed after their retries";
         counter(&mut encoder, "proglog_bucket_failed_requests", help, n_failed as f64)?;
+
         let Some(writer) = writer else { return Ok(()) };
         let gauges = [
             (

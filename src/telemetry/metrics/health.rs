@@ -84,6 +84,7 @@ impl Collector for HealthCollector {
         ] {
             gauge(&mut encoder, name, help, value as f64)?;
         }
+
         counter(
             &mut encoder,
             "proglog_scrub_read_bytes",
@@ -96,6 +97,7 @@ impl Collector for HealthCollector {
             "Damaged segments that this node has repaired",
             stats.n_repaired_segments as f64,
         )?;
+
         let labels = Vec::from_iter(stats.damage.iter().map(|it| {
             vec![
                 ("log", it.log.as_str()),

@@ -185,6 +185,7 @@ impl Collector for LogCollector {
             named.map(|log| (vec![("log", &*log.name)], log.figures, log.metrics.as_deref()));
         let logs: Vec<_> =
             [(Vec::new(), default, Some(&self.default))].into_iter().chain(named).collect();
+
         for (name, help, value) in COUNTERS {
             let series =
                 logs.iter().filter_map(|(labels, _, metrics)| Some((labels, value((*metrics)?))));
@@ -196,10 +197,12 @@ impl Collector for LogCollector {
                 .filter_map(|(labels, figures, _)| Some((labels, value(figures.as_ref()?))));
             family(&mut encoder, (name, help), series, MetricType::Gauge)?;
         }
+
         let packed = logs
             .iter()
             .filter_map(|(labels, _, metrics)| Some((labels, (*(*metrics)?.packing.lock())?)));
         encode_packing(&mut encoder, &Vec::from_iter(packed))?;
+
         let known =
             logs.iter().filter(|(labels, figures, _)| figures.is_some() || !labels.is_empty());
         let series = known.map(|(labels, figures, _)| {
@@ -208,6 +211,7 @@ impl Collector for LogCollector {
         let help = "1 if appends are accepted. 0 if the log is damaged, a write has failed, the disk is full or \
             nearly full, or the server is stopping; `/readyz` gives the reason";
         family(&mut encoder, ("proglog_writable", help), series, MetricType::Gauge)?;
+
         set.as_ref().map_or(Ok(()), |set| encode_set(&mut encoder, set))
     }
 }

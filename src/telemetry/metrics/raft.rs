@@ -62,6 +62,7 @@ impl fmt::Debug for RaftCollector {
 impl Collector for RaftCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let Some(stats) = (self.0)() else { return Ok(()) };
+
         let mut put = |name, help, value| gauge(&mut encoder, name, help, value as f64);
         put(
             "proglog_raft_is_leader",
@@ -84,12 +85,14 @@ impl Collector for RaftCollector {
             "1 if this node has reached a quorum within the last 5 s",
             u64::from(stats.is_quorum_reachable),
         )?;
+
         counter(
             &mut encoder,
             "proglog_raft_leader_changes",
             "Leader changes that this node has seen, including re-elections of the same leader",
             stats.n_leader_changes as f64,
         )?;
+
         encode_peers(&mut encoder, &stats.peers)
     }
 }

@@ -138,6 +138,7 @@ impl RequestMetrics {
             drop(metrics.connections_delayed.get_or_create_owned(&ProtocolLabels { protocol }));
             drop(metrics.connections_rejected.get_or_create_owned(&ProtocolLabels { protocol }));
         }
+
         registry.register(
             "proglog_connections",
             "Connections that are open. `protocol` is `http`, `grpc` or `kafka`",

@@ -58,6 +58,7 @@ impl KafkaPass<'_> {
             partitions.iter_mut().filter(|it| catalog.get(&it.entry.name).is_err()).collect(),
         )?;
         self.check(due(partitions))?;
+
         if is_first {
             let n_missing =
                 due(partitions).iter().map(|it| it.n_missing()).fold(0, u64::saturating_add);
@@ -72,6 +73,7 @@ impl KafkaPass<'_> {
         });
         session.observer.end_progress();
         copied?;
+
         let is_behind = |failure: &BackupError| failure.code() == BEHIND;
         let behind = partitions.iter().filter(|it| it.failure.as_ref().is_some_and(is_behind));
         self.unfinished.add(&session, behind.map(|it| it.entry.name.clone()).collect())

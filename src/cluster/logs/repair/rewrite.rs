@@ -149,6 +149,7 @@ impl Rewriter {
         let offset = repair.missing().start;
         let mut sources = order.to_vec();
         sources.sort_by_key(|source| self.unresponsive.contains(source));
+
         let mut causes = String::new();
         let mut misfit = None;
         let mut is_lost = !self.replica().awaits_confirmation(self.log.id, offset);
@@ -163,6 +164,7 @@ impl Rewriter {
                     continue;
                 }
             };
+
             is_lost &= source == Source::Own;
             let added;
             (repair, added) = self.blocking(move |it| it.try_part(repair, of_peer)).await?;
@@ -181,6 +183,7 @@ impl Rewriter {
                 Err(error) => misfit = Some(error),
             }
         }
+
         let failure =
             if is_lost { self.loss(&repair) } else { RepairError::NoSource { offset, causes } };
         // Deleting the file may block.

@@ -28,6 +28,7 @@ impl Decider {
             }
             _ => {}
         }
+
         for edit in self.catalog.edits_of_transaction(id, &change)? {
             let log = self.push_edit(edit.clone())?;
             match edit {
@@ -42,6 +43,7 @@ impl Decider {
                 _ => {}
             }
         }
+
         Ok(self.catalog.transaction(id).map(|state| state.producer))
     }
 }

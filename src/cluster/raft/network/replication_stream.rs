@@ -48,6 +48,7 @@ where
         mut requests: S,
     ) -> Result<Option<Self>, RPCError<Types>> {
         let Some(first) = requests.next().await else { return Ok(None) };
+
         let (messages, mut unsent) = mpsc::unbounded_channel();
         let open = Arc::new(());
         let is_open = Arc::downgrade(&open);
@@ -59,6 +60,7 @@ where
         });
         let call = client.replicate(keepalive::request(unsent));
         let responses = with_timeout(OPEN_TIMEOUT, call).await.map_err(unreachable)?;
+
         let is_complete = false;
         let in_flight = InFlightRequests::new();
         let mut checks = interval(CHECK_INTERVAL);
@@ -73,6 +75,7 @@ where
             checks,
             _open: open,
         };
+
         call.send(first).await.map_err(unreachable)?;
         Ok(Some(call))
     }

@@ -139,6 +139,7 @@ impl SharedLog {
         let applied = blocking(&self.replica, move |replica| {
             let mut executed = Vec::with_capacity(entries.len());
             let mut changed = Vec::new();
+            // After a full disk, the write is retried, and continues with the entry that has failed.
             let mut apply_rest = |wal: &MemberLog, note_step: &dyn Fn()| {
                 entries.last().map_or(Ok(()), |last| wal.commit(last.log_id.index))?;
                 entries[executed.len()..].iter().try_for_each(|entry| {
@@ -157,9 +158,11 @@ impl SharedLog {
                     Ok(())
                 })
             };
+
             log.waits.during_steps(|note_step| log.write(|wal| apply_rest(wal, note_step)))?;
             Ok((executed, changed))
         });
+
         let (executed, changed) = applied.await?;
         self.publish(Some(&changed));
         Ok(executed)

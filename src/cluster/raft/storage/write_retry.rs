@@ -29,6 +29,7 @@ impl SharedLog {
             }
             call(&self.wal)
         };
+
         let mut written = self.replica.ballast().retry(&mut attempt);
         if is_full(&written) && may_sleep() {
             // Counted first, so that no other write clears the disk-full state.
@@ -41,6 +42,7 @@ impl SharedLog {
             });
             self.disk_full.end_wait();
         }
+
         // A small write may succeed while records are still rejected. The log is asked only while the disk is full,
         // since that call waits for the write in progress.
         let is_over = || self.disk_full.error().is_some() && self.wal.refusal().is_none();

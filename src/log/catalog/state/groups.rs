@@ -219,6 +219,7 @@ impl Catalog {
         if self.is_opposed_by_transactions(group, change) {
             return Err(CatalogError::GroupActive { name: group.to_owned(), n_members: 0 });
         }
+
         let set = |name: &LogName, id, offset: Option<_>| {
             (name.clone(), id, offset.map(|offset| CursorUpdate::new(group, offset)))
         };

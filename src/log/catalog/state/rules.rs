@@ -24,6 +24,7 @@ impl Catalog {
     /// round.
     pub(crate) fn edits_of(&self, change: &Change) -> Result<Vec<Edit>, CatalogError> {
         change.validate()?;
+
         let edit = match change {
             Change::All(changes) => return self.edits_of_all(changes),
             Change::SetCursors(updates) => return self.edits_of_cursors(updates),

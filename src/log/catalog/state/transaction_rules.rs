@@ -24,6 +24,7 @@ impl Catalog {
     /// The results of a change of a transactional id. A retry has none.
     pub(crate) fn edits_of_transaction(&self, id: &str, change: &TransactionChange) -> Edits {
         TransactionChange::check_id(id)?;
+
         let edits = match change {
             TransactionChange::Init { timeout_ms, named, new_producer_id, max_timeout_ms } => {
                 if !(1..=*max_timeout_ms).contains(timeout_ms) {
@@ -48,6 +49,7 @@ impl Catalog {
                 Vec::from_iter(expires.then(|| Edit::SetTransaction(id.to_owned(), None)))
             }
         };
+
         if cfg!(debug_assertions) {
             edits.iter().for_each(|edit| self.assert_atomic(change, edit, &edits));
         }

@@ -45,11 +45,14 @@ impl Replica {
     ) -> Result<bool, LogError> {
         let mut applier = self.applier.lock();
         self.check_working()?;
+
         let last_round = self.last_round();
         let plain = entry.map(WalEntry::to_plain).transpose();
         let plain = plain.map_err(|flaw| self.fail(self.unreadable(id, flaw)))?;
         let round = plain.as_ref().map(|plain| plain.to_round(last_round)).transpose();
         let round = round.map_err(|flaw| self.fail(self.unreadable(id, flaw)))?;
+
+        // A round was decided on the outcome of the one before it, so it is executed only directly after that one.
         let is_skipped = round.as_ref().is_some_and(|round| round.after != last_round);
         let round = if is_skipped { None } else { round };
         let commands = round.as_ref().map_or(&[][..], |round| &round.commands);
@@ -57,6 +60,7 @@ impl Replica {
             let mut state = self.state();
             state.catalog_before_round = Some(Arc::clone(&state.catalog));
         }
+
         while let Some((log, command)) = commands.get(applier.n_executed) {
             if let n_edits @ 1.. = self.edit_catalog(&commands[applier.n_executed..], changed) {
                 applier.n_executed += n_edits;
@@ -67,10 +71,12 @@ impl Replica {
                 applier.n_executed += 1;
                 continue;
             }
+
             let executed = self.execute(id, *log, command, source, &mut applier.buffer);
             executed
                 .map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
             applier.n_executed += 1;
+
             // The caller also takes each call for progress, or a round with many new logs would look like a stalled
             // disk.
             if command.creates_log()
@@ -79,6 +85,7 @@ impl Replica {
                 changed(*log);
             }
         }
+
         applier.n_executed = 0;
         let mut state = self.state();
         state.catalog_before_round = None;
@@ -177,6 +184,7 @@ impl Replica {
                 return Err(LogError::EntryRefused { index: entry.index, reason });
             }
         };
+
         let name = &log.name;
         match command {
             Command::Append(frames) => self.append(&log, entry, frames, source, buffer)?,
@@ -244,6 +252,7 @@ impl Replica {
                 Ok(())
             });
             appended.map_err(|error| self.fail_if_broken(open, error))?;
+
             let before = log.extent();
             let append_offset = open.append_offset();
             let last_timestamp_us = open.last_timestamp_us().unwrap_or(0);

@@ -85,12 +85,14 @@ impl Replica {
     pub(crate) fn checkpoint(&self) -> Result<(), LogError> {
         let _checkpointing = self.checkpointing.lock();
         self.check_working()?;
+
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         for log in logs.iter().filter(|log| log.stored().needs_sealing()) {
             // Continue if sealing fails. On a full disk, this checkpoint may be what frees space, by removing the other
             // segments. The sync below reports any other failure.
             let _ = self.ballast.retry(|| self.seal(log));
         }
+
         let Some(Captured { checkpoint, logs, deleted, tables, saved_bytes }) = self.capture()?
         else {
             return Ok(());
@@ -99,6 +101,7 @@ impl Replica {
         if checkpoint == *durable {
             return Ok(());
         }
+
         // A leader may have applied an entry that only its followers have synced. Sync the WAL, so that the checkpoint
         // never gets ahead of it.
         self.wal.sync()?;
@@ -112,9 +115,11 @@ impl Replica {
             logs.iter().all(|(log, stored)| log.is_durable_to(stored.extent.append_offset)),
             "a power cut would take records that the checkpoint counts on"
         );
+
         self.save(checkpoint)?;
         self.state().deleted.drain(..deleted.len());
         self.state().saved_bytes -= saved_bytes;
+
         // Save the producer tables before removing segments, because a saved table is valid only while the log still
         // has all records after it. Tables that don't fit on the disk are tried again after the removals.
         let unsaved = self.save_producers(tables);
@@ -141,6 +146,7 @@ impl Replica {
         if applier.n_executed > 0 {
             return Ok(None);
         }
+
         let Boundary { last, membership, .. } = self.applied_boundary()?;
         let state = self.state();
         let last_round = state.last_round;
@@ -150,11 +156,13 @@ impl Replica {
         let deleted = state.deleted.clone();
         let logs = Vec::from_iter(state.logs.values().cloned());
         drop(state);
+
         let copy =
             |log: &Arc<AppliedLog>| Some((Arc::clone(log), log.producers.copy_if_changed()?));
         let tables = logs.iter().filter_map(copy).collect();
         let logs = Vec::from_iter(logs.iter().map(|log| (Arc::clone(log), log.stored())));
         let stored = logs.iter().map(|(log, stored)| (log.id, *stored)).collect();
+
         let is_installed = false;
         let checkpoint = Checkpoint {
             last,
@@ -240,6 +248,7 @@ impl Replica {
         {
             self.wal.seal()?;
         }
+
         let segments = wal.segments();
         let end = self.wal.start_of(durable.next_index())?;
         let mut n_bytes = wal.size_bytes();
@@ -254,6 +263,7 @@ impl Replica {
             n_bytes = n_bytes.saturating_sub(segment.store_bytes + segment.index_bytes);
             last = Some(newest);
         }
+
         match last.map(|last| self.wal.entry_of(last)).transpose() {
             Err(LogError::Corrupt(_)) => Ok(durable.last.map(|last| last.index)),
             found => {

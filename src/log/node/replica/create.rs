@@ -69,9 +69,11 @@ impl Replica {
         let log_config = LogConfig { initial_offset: boundary.next_offset, ..LogConfig::default() };
         let default = Log::recover(root.clone(), lock, log_config, Role::Standalone)?;
         default.continue_after_eviction(None)?;
+
         let reader = CatalogReader::of(folder.clone());
         reader.settle_backup()?;
         let catalog = reader.load()?;
+
         let mut logs = BTreeMap::from([(LogId::default(), close_intact(&default)?)]);
         for entry in catalog.stored_logs().filter(|entry| !entry.name.is_default()) {
             let dir = existing_dir(&folder, entry)?;
@@ -79,6 +81,7 @@ impl Replica {
             let log = Log::open_listed(dir.fs, &dir.path, LogConfig::default(), listed)?;
             logs.insert(entry.id, close_intact(&log)?);
         }
+
         let is_known =
             |id| logs.contains_key(&id) || catalog.deleted().any(|deleted| deleted == id);
         // Reject a log directory that the catalog doesn't know. It may hold records, and the node would delete it when
@@ -86,6 +89,7 @@ impl Replica {
         if let Some((_, dir)) = folder.list()?.into_iter().find(|(id, _)| !is_known(*id)) {
             return Err(LogError::HasRecords { dir });
         }
+
         let checkpoint = Checkpoint {
             n_appended: logs
                 .values()
@@ -95,6 +99,7 @@ impl Replica {
             logs,
             ..Checkpoint::of_boundary(boundary)
         };
+
         let identity = Identity { node, cluster, n_starts: 0 };
         let wal = create_wal(root, &config, identity, &checkpoint)?;
         commit(root, identity, &checkpoint)?;

@@ -180,6 +180,7 @@ fn after_replay(
     let after = checkpoint.last.map(|last| last.index);
     let start = MemberLog::end_of(&view, view.first_local(), after)?;
     let mut scan = Scan::new(&view, start)?;
+
     let mut last_round = checkpoint.last_round;
     while scan.position() < wal.next_offset
         && let Some(record) = scan.next_record()
@@ -196,6 +197,7 @@ fn after_replay(
         let plain = entry.ok_or(DecodeError::Newer).and_then(WalEntry::to_plain);
         let plain = plain.map_err(unreadable)?;
         let round = plain.to_round(last_round).map_err(unreadable)?;
+
         if round.after != last_round {
             continue;
         }

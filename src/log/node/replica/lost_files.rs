@@ -68,6 +68,7 @@ impl Replica {
         // Skip the search during a checkpoint or the installation of a snapshot, because those remove directories on
         // purpose.
         let Some(_checkpointing) = self.checkpointing.try_lock() else { return Ok(None) };
+
         let root = &self.folder.root;
         if !RaftDir::of(root).is_member()? {
             return Ok(Some("raft/id is missing".to_owned()));
@@ -75,6 +76,7 @@ impl Replica {
         if !RaftDir::of(&root.wal()).is_member()? {
             return Ok(Some("its WAL is missing".to_owned()));
         }
+
         // Take the list of logs before listing the directories. A log's directory is created before the log enters the
         // state, so a log that is being created can't look lost.
         let logs = Vec::from_iter(self.state().logs.values().cloned());
@@ -83,6 +85,7 @@ impl Replica {
         if let Some(log) = lost {
             return Ok(Some(lost_directory(log)));
         }
+
         let describe = |path: PathBuf| Some(format!("{} is missing", path.display()));
         if let Some(path) = lost_store(self.wal.log()) {
             return Ok(describe(path));

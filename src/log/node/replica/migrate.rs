@@ -17,6 +17,7 @@ use crate::log::node::wal::{
 pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog, LogError> {
     let old = MemberLog::open_on(root.fs.clone(), &root.path, config.log.clone())?.into_intact()?;
     old.sync()?;
+
     // The saved commit index may be lower than the real one. That is harmless: more entries are then copied into the
     // WAL.
     let boundary = old.committed().map_or(Ok(old.boundary()), |last| old.boundary_after(last))?;
@@ -26,6 +27,7 @@ pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog
     let stored = stored_end(old.log(), lowest, next)?;
     let mut checkpoint = Checkpoint::of_boundary(boundary);
     checkpoint.logs.insert(LogId::default(), stored);
+
     // Opening the old log has counted this start, and opening the WAL will count it again, so subtract one. Peers
     // compare these counts to detect a disk that has gone back in time, and a count that is too high would make this
     // disk look newer than it is.
@@ -34,11 +36,13 @@ pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog
     if let Some(vote) = old.vote() {
         wal.save_vote(vote)?;
     }
+
     let mut index = checkpoint.next_index();
     while let entries @ [.., last] = &old.entries(index..u64::MAX, READ_BYTES)?[..] {
         entries.iter().try_for_each(|entry| copy(entry, &wal))?;
         index = last.id.index + 1;
     }
+
     wal.sync()?;
     old.close()?;
     commit(root, identity, &checkpoint)?;

@@ -151,6 +151,7 @@ impl Replica {
             let segments = segments.unwrap_or_else(|| vec![stored.last_segment()]);
             (log.id, AppliedLog::new((log.name.clone(), log.id), dir, extent, segments, &budget))
         }));
+
         let default = Arc::clone(&logs[&LogId::default()]);
         let wal = Arc::new(wal);
         let state = Mutex::new(State::at(Arc::new(checkpoint), logs));
@@ -170,6 +171,7 @@ impl Replica {
             candidates: Default::default(),
             failure: Default::default(),
         };
+
         replica.join_wal()?;
         replica.for_each_entry(u64::MAX, |_, _| Ok(()))?;
         replica.roll_back()?;

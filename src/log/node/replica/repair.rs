@@ -97,6 +97,7 @@ impl Replica {
         }
         let next_index = self.state().next_index();
         self.checkpoint()?;
+
         let check = |open: &Log, repaired: &RepairedSegment| -> Result<(), RepairError> {
             self.check_working()?;
             self.check_covered(log, open, repaired, next_index)?;
@@ -116,6 +117,7 @@ impl Replica {
             }
             Ok(())
         };
+
         let base = repaired.pack.head.base;
         self.with_log(log, |open| Ok(open.swap_repaired(repaired, |it| check(open, it))))??;
         self.forget_candidate(log.id, base);

@@ -87,6 +87,7 @@ impl<'a> Round<'a> {
             Edit::Stage(log) | Edit::Publish(log) => log.id,
             _ => catalog.find_stored(edit.existing_log().unwrap_or(&LogName::default()), None)?.id,
         };
+
         let command = match edit {
             Edit::Create(name, _, settings) => Command::Create(name, settings),
             Edit::Configure(_, settings, definition) => {
@@ -112,6 +113,7 @@ impl<'a> Round<'a> {
             Edit::Publish(log) => Command::Publish(log),
             Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
         };
+
         self.commands.push((id, command));
         Ok(id)
     }
@@ -255,6 +257,7 @@ impl<'a> Command<'a> {
             ))
         };
         let cursor_name = |name: &[u8]| String::from_utf8(name.to_vec()).map_err(|_| MALFORMED);
+
         let fields = [
             message.bytes(2)?.map(|frames| Command::Append(frames.into())),
             message.optional_number(3)?.map(|lowest| Command::Trim(Offset(lowest))),
@@ -285,6 +288,7 @@ impl<'a> Command<'a> {
             message.flag(22)?.then_some(Command::MarkSmallBatches),
         ];
         let replacement = message.message(23, codec::read_logs)?.map(Command::Replace);
+
         let mut commands = fields.into_iter().flatten().chain(replacement);
         match (commands.next(), commands.next()) {
             (Some(command), None) => Ok(command),

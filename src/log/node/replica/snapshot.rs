@@ -223,6 +223,7 @@ impl Replica {
             self.close_log(&old[id], files)?;
         }
         self.sync_new_logs(old.values().filter(|log| snapshot.logs.contains_key(&log.id)))?;
+
         let mut checkpoint = Checkpoint { is_installed: true, ..snapshot.clone() };
         for entry in snapshot.catalog.stored_logs() {
             let closed = paused.get(&entry.id).map(|files| &**files);
@@ -232,6 +233,7 @@ impl Replica {
         self.join_wal()?;
         let checkpoint = self.durable();
         self.finish_replacements()?;
+
         let mut logs = BTreeMap::new();
         let mut damaged = Vec::new();
         for entry in checkpoint.catalog.stored_logs() {
@@ -241,6 +243,7 @@ impl Replica {
             let segments = check_segments(&self.folder.root, &dir, &stored, &self.config)?;
             damaged.extend(segments.is_none().then_some(entry.id));
             let segments = segments.unwrap_or_else(|| vec![stored.last_segment()]);
+
             let log = match old.get(&entry.id).zip(paused.get_mut(&entry.id)) {
                 Some((log, files)) => {
                     **files = Files::Closed(segments.clone());
@@ -262,11 +265,13 @@ impl Replica {
             log.adopt_stores(&segments);
             logs.insert(entry.id, log);
         }
+
         let mut deleted =
             Vec::from_iter(old.values().filter(|log| !logs.contains_key(&log.id)).cloned());
         deleted.iter().for_each(|log| log.mark_deleted());
         let replaced = std::mem::replace(&mut *self.state(), State::at(checkpoint, logs));
         drop(paused);
+
         deleted.extend(replaced.deleted);
         deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
         self.discard_copies()?;

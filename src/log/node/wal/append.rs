@@ -32,6 +32,7 @@ impl MemberLog {
         // A control entry may fit on a disk that is too full for records. Batches are checked later.
         files.check_controls(&self.log)?;
         self.check_order(entries)?;
+
         let mut stored = Vec::with_capacity(entries.len());
         while let Some(next) = entries.get(stored.len()) {
             if let Payload::Control(_) = next.payload {
@@ -45,6 +46,7 @@ impl MemberLog {
                 self.append_controls(&mut files, controls)?;
                 continue;
             }
+
             let Batches { appended, rejection } = self.append_batches(&entries[stored.len()..])?;
             stored.extend(appended.iter().map(|(_, appended)| Stored::Records {
                 first: appended.first_offset,

@@ -23,11 +23,13 @@ impl MemberLog {
             let index = controls.snapshot().last.map_or(0, |last| last.index + 1);
             return Err(LogError::EntryMissing { index, offset: start });
         }
+
         for control in controls.entries().values() {
             let id = control.id;
             let offset = control.next_offset;
             let before = self.adjacent(controls, id.index.checked_sub(1), offset.0.checked_sub(1));
             let after = self.adjacent(controls, id.index.checked_add(1), Some(offset.0));
+
             // A record with bit rot is not a missing entry: other nodes have copies.
             let follows = match before {
                 Err(LogError::Corrupt(_)) => true,
@@ -41,10 +43,12 @@ impl MemberLog {
                     after?.is_none_or(|after| id.index + 1 == after.index && id.term <= after.term)
                 }
             };
+
             if !follows || !is_followed || offset > end {
                 return Err(LogError::EntryMissing { index: id.index, offset });
             }
         }
+
         self.check_newest(controls, end)
     }
 
@@ -81,12 +85,14 @@ impl MemberLog {
         let n_checked = n_records.min(MAX_CHECKED_BYTES / mean_bytes);
         let snapshot = controls.snapshot();
         let start = Offset(end.0 - n_checked).max(snapshot.next_offset);
+
         let mut previous = match start == snapshot.next_offset {
             true => snapshot.last.map(|last| (last, BatchFields::default())),
             false => None,
         };
         let is_first = previous.is_none() && start == snapshot.next_offset;
         let mut next_index = if is_first { Some(0) } else { None };
+
         let mut scan = Scan::with_tombstones(self.log.view(), start)?;
         while let Some(record) = scan.next_record() {
             let record = record?;

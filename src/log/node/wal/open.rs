@@ -121,15 +121,18 @@ impl MemberLog {
         raft.sync()?;
         // Before recovery, which would take what is left of an acknowledged batch for a torn tail.
         losses::check(&dir)?;
+
         let mut identity = Identity::load(&raft)?;
         let watermark = Watermark::load(&raft, identity)?;
         let vote = Vote::load(&raft)?;
         let journal = Journal::open(&raft)?;
+
         if journal.state().pending() == Some(Pending::Wipe) {
             for segment in dir.list()?.segments.into_iter().rev() {
                 dir.remove_segment(segment)?;
             }
         }
+
         let snapshot = journal.state().snapshot().clone();
         let config = LogConfig {
             initial_offset: snapshot.next_offset,
@@ -138,12 +141,14 @@ impl MemberLog {
             ..config
         };
         let log = Log::recover(dir, lock, config, Role::Member)?;
+
         let committed_file = CommittedFile::open_or_create(&raft)?;
         identity.n_starts += 1;
         identity.save(&raft)?;
         let vote_term = vote.map_or(0, |vote| vote.term);
         let durable_file =
             DurableFile::create(&raft, identity, Watermark { vote_term, ..watermark })?;
+
         let index = EntryIndex::new(journal.state().clone(), snapshot.last);
         let files = RaftFiles { dir: raft, journal, vote, failure: None, interruption: None };
         let mut member = MemberLog {
@@ -157,6 +162,7 @@ impl MemberLog {
             identity,
             damage: Mutex::default(),
         };
+
         member.finish_recovery()?;
         member.raise_watermark();
         member.finish_fresh_start()?;

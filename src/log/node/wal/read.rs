@@ -260,6 +260,7 @@ impl MemberLog {
             });
             (controls.collect(), end)
         };
+
         let mut found = Vec::new();
         let mut n_bytes = 0;
         let mut batches = None;

@@ -206,6 +206,7 @@ impl<'a> Resolution<'a> {
     /// Whether a default fits a type of the reader. Since Avro 1.12, it may fit any branch of a union.
     fn is_of_type(&mut self, value: &Value, id: TypeId) -> Result<bool> {
         self.steps.take_text(value.size(), self.place)?;
+
         let mut parts = Vec::new();
         match (&self.readers[id], value) {
             (Type::Union(branches), _) => {
@@ -232,6 +233,7 @@ impl<'a> Resolution<'a> {
             }
             (other, _) => return Ok(is_scalar_of(other, value)),
         }
+
         for (part, id) in parts {
             if !self.is_of_type(part, id)? {
                 return Ok(false);

@@ -42,6 +42,7 @@ pub(super) fn cases_of<'a>(
             add_cases(writers, choice.taken.into(), &mut cases, steps, place)?;
             continue;
         };
+
         for id in alternatives.iter().rev() {
             let mut next = choice.clone();
             if !next.taken.contains(id) {

@@ -205,6 +205,7 @@ impl<'a> Inclusion<'a> {
     ) -> Result<()> {
         let name = &keyword.data.items()[index];
         self.take(at, case, Some(name))?;
+
         let writers = match keyword.name {
             "required" if case.requires(name) => return Ok(()),
             "required" => {
@@ -218,6 +219,7 @@ impl<'a> Inclusion<'a> {
             }
             _ => return self.undecided(at, format!("the reader's pattern {name} is new")),
         };
+
         let reader = keyword.schemas[index];
         if writers.is_empty()
             && !self.readers[reader].allows_anything()

@@ -153,6 +153,7 @@ impl Parser {
         let mut add = |schema: &Value, pointer: String| {
             self.node(schema, resource, Some(id), pointer).map(|node| schemas.push(node))
         };
+
         let data = match (shape, value) {
             (Shape::Schema, _) => add(value, format!("/{name}")).map(|()| Value::Null)?,
             (Shape::Schemas, Value::Array(items)) if !items.is_empty() => {

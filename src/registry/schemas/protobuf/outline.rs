@@ -25,6 +25,7 @@ pub(super) fn outline(schema: &ProtoSchema) -> String {
             lines.push(line);
         }
     }
+
     unordered.extend(file.enums.iter().map(|it| format!("enum {:?} {:?}", it.full_name, it.names)));
     for (message, field) in schema.extensions_of(0) {
         unordered.push(format!(
@@ -33,6 +34,7 @@ pub(super) fn outline(schema: &ProtoSchema) -> String {
             field_outline(schema, field)
         ));
     }
+
     unordered.sort();
     lines.extend(unordered);
     lines.join("\n")
