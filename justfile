@@ -25,9 +25,9 @@ fix:
     cargo clippy --all-targets --locked --fix --allow-dirty --allow-staged
     cargo fmt
     cargo fmt --manifest-path benches/peers/Cargo.toml
-    cargo fmt --manifest-path tests/machines/Cargo.toml
-    cargo fmt --manifest-path tests/power_cut/Cargo.toml
-    cargo fmt --manifest-path tests/shuttle/Cargo.toml
+    cargo fmt --manifest-path tests/faults/machines/Cargo.toml
+    cargo fmt --manifest-path tests/faults/power_cut/Cargo.toml
+    cargo fmt --manifest-path tests/faults/shuttle/Cargo.toml
 
 # Accepts what the tests now print, and writes docs/reference. Golden logs and lists of what was released are written
 # only where there is none yet.

@@ -4,7 +4,7 @@
 //!
 //! Four things decide which records a log keeps and how much disk it takes: the packer, retention, the disk watermarks
 //! and holding cursors. They act concurrently, so each pair of them has rules. `tests/engine/packer_pairs.rs` tests
-//! each pair, and `tests/disks/compaction.py` tests the pairs that involve the watermarks on a real, small disk.
+//! each pair, and `tests/system/disks/compaction.py` tests the pairs that involve the watermarks on a real, small disk.
 //!
 //! The packer and retention:
 //! - A size limit must not remove records that would fit once they are packed. So the records that wait for a pass don't

@@ -1,4 +1,4 @@
-//! Logins with SASL: what `tests/kafka/passwords.py` can't make real clients do.
+//! Logins with SASL: what `tests/system/kafka/passwords.py` can't make real clients do.
 
 use std::num::NonZeroU32;
 

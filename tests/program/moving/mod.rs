@@ -1,4 +1,5 @@
-//! `backup --kafka`, with a server of this program as the source. `tests/kafka/moving.py` runs the manual's commands.
+//! `backup --kafka`, with a server of this program as the source. `tests/system/kafka/moving.py` runs the manual's
+//! commands.
 //!
 //! - `records`: what is copied, in a first run, in later ones and after a kill
 //! - `settings`: what the settings of topics become, and what a server on the copy keeps

@@ -1,6 +1,6 @@
 //! Synchronization between threads: the standard library's types and the system's futex. With the
 //! feature `shuttle` a scheduler replaces them that tries one interleaving after another
-//! (`tests/shuttle`).
+//! (`tests/faults/shuttle`).
 
 #[cfg(not(feature = "shuttle"))]
 pub(in crate::log) use {

@@ -80,7 +80,7 @@ impl Interface for Kafka {
             (Feature::SettingHolds, "a commit has no hold"),
             (
                 Feature::Groups,
-                "the rules use it for their consumers; see tests/program/broker and tests/kafka",
+                "the rules use it for their consumers; see tests/program/broker and tests/system/kafka",
             ),
             (Feature::RetryExtensions, "Kafka has only numbered batches"),
             (Feature::CheckedFirstSequences, "as in Kafka, an unknown producer may start anywhere"),
