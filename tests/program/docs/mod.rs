@@ -67,11 +67,13 @@ fn the_contents_list_every_page() {
 #[test]
 fn the_map_of_the_tests_lists_every_folder() {
     let map = Page::read("tests/README.md");
-    for (folder, chapters) in [
-        ("tests", &["Rust tests", "Harnesses", "Shared files"][..]),
-        ("tests/program", &["The suites of the program"]),
+    for (folder, chapter) in [
+        ("tests", "The plan"),
+        ("tests/program", "The suites of the program"),
+        ("tests/system", "System tests"),
+        ("tests/faults", "Faults"),
     ] {
-        let rows: Vec<_> = chapters.iter().flat_map(|chapter| map.rows(chapter)).collect();
+        let rows = map.rows(chapter);
         let listed: BTreeSet<_> = rows.iter().flat_map(|row| row[0].split(", ")).collect();
         for entry in std::fs::read_dir(root().join(folder)).expect("a folder").flatten() {
             let name = entry.file_name().into_string().expect("a name");
