@@ -55,7 +55,7 @@ pub(crate) use logs::packer::{
 };
 pub(crate) use logs::read_permits::{ReadPermits, allow_peer_copy, wait_for_barrier};
 pub(crate) use logs::reads;
-pub(crate) use logs::registry::LogRegistry;
+pub(crate) use logs::registry::{LogRegistry, Queued, SubmitError};
 pub(crate) use logs::retention::{kept_for_hold, start_retention};
 pub(crate) use logs::schema_topic::{Schemas, Snapshot};
 pub(crate) use logs::schemas::Decoder;

@@ -25,8 +25,8 @@ use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::record_check::check_records;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{
-    self, Append, Batch, LogHandle, LogRegistry, Offset, Producer, Receipt, Record, ServerInfo,
-    ServerRole, ServiceError,
+    self, Append, Batch, LogHandle, LogRegistry, Offset, Producer, Queued, Receipt, Record,
+    ServerInfo, ServerRole, ServiceError, SubmitError,
 };
 use crate::wire::{ALLOW_UNCONFIRMED, extended};
 
@@ -64,9 +64,12 @@ impl LogService {
         let n_bytes = append.size.memory_bytes - append.size.content_bytes;
         let submitted =
             self.limits.submit(n_bytes, self.logs.submit(name, log, append, checked)).await;
-        let (pending, n_expired) = submitted
-            .map_err(|error| status(&error))?
-            .map_err(|invalid| with_record_number(status(&invalid.error), invalid.number))?;
+        let Queued { pending, n_expired } = submitted.map_err(|error| match error {
+            SubmitError::Invalid(record) => {
+                with_record_number(status(&record.error), record.number)
+            }
+            SubmitError::Service(error) => status(&error),
+        })?;
         Ok((pending.receipt().await.map_err(|error| status(&error))?, n_expired))
     }
 

@@ -89,11 +89,11 @@ impl MessageLimits {
     ///
     /// # Errors
     /// The error of `submitting`; [`ServiceError::Busy`] if there is no memory.
-    pub(super) async fn submit<T>(
+    pub(super) async fn submit<T, E: From<ServiceError>>(
         &self,
         n_bytes: u64,
-        submitting: impl Future<Output = Result<T, ServiceError>>,
-    ) -> Result<T, ServiceError> {
+        submitting: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
         let mut submitting = pin!(submitting);
         if let Some(submitted) = submitting.as_mut().now_or_never() {
             return submitted;

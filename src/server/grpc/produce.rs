@@ -16,7 +16,9 @@ use super::messages::MessageLimits;
 use super::status::status;
 use crate::log::LogName;
 use crate::server::Shutdown;
-use crate::service::{Append, Appended, Batch, LogHandle, LogRegistry, Records, ServiceError};
+use crate::service::{
+    Append, Appended, Batch, LogHandle, LogRegistry, Records, ServiceError, SubmitError,
+};
 use crate::wire::v1;
 
 /// The most appended batches whose acknowledgements the client hasn't read. Beyond that, backpressure stops the stream.
@@ -93,7 +95,8 @@ async fn append(
     let append = Append::new(Records::Separate(batch), None);
     let n_bytes = append.size.memory_bytes + batches.held_back_bytes();
     let submitting = target.logs.submit(&target.name, &target.log, append, Ok::<_, Infallible>(()));
-    let Ok((mut pending, _)) = target.limits.submit(n_bytes, submitting).await?;
+    let submitted = target.limits.submit(n_bytes, submitting).await;
+    let mut pending = submitted.map_err(|SubmitError::Service(error)| error)?.pending;
     tokio::select! {
         biased;
         result = &mut pending => result,

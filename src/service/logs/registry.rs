@@ -43,6 +43,25 @@ impl fmt::Debug for Opened {
     }
 }
 
+/// An append that its log has accepted.
+pub(crate) struct Queued {
+    pub(crate) pending: PendingAppend,
+    /// The number of its records that retention may remove at once.
+    pub(crate) n_expired: u64,
+}
+
+pub(crate) enum SubmitError<E> {
+    /// The caller's own check has rejected the records.
+    Invalid(E),
+    Service(ServiceError),
+}
+
+impl<E> From<ServiceError> for SubmitError<E> {
+    fn from(error: ServiceError) -> Self {
+        SubmitError::Service(error)
+    }
+}
+
 impl LogRegistry {
     /// A registry whose logs are being opened.
     pub(crate) fn starting(progress: ProgressNote, is_replicated: bool) -> LogRegistry {
@@ -114,7 +133,7 @@ impl LogRegistry {
         }
     }
 
-    /// Submits a client's append, and counts the records that retention may remove at once.
+    /// Submits a client's append, without waiting until it is stored.
     ///
     /// `checked` is the result of checking the records. Its rejection is returned only if no earlier attempt has stored
     /// them, because the topic's settings may have changed since that attempt.
@@ -124,17 +143,21 @@ impl LogRegistry {
         log: &LogHandle,
         append: Append,
         checked: Result<(), E>,
-    ) -> Result<Result<(PendingAppend, u64), E>, ServiceError> {
+    ) -> Result<Queued, SubmitError<E>> {
         // A second registry would overwrite versions.
         if self.vitals.has_registry && name.topic() == DEFAULT_TOPIC {
             let name = DEFAULT_TOPIC.to_owned();
-            return Err(LogError::from(CatalogError::TopicReserved { name }).into());
+            let reserved = LogError::from(CatalogError::TopicReserved { name });
+            return Err(SubmitError::Service(reserved.into()));
         }
+
         if let Err(rejection) = checked {
             // Boxing this future keeps that of every other append small.
             let stored = Box::pin(log.find_stored(append)).await?;
-            return Ok(stored.map(|receipt| (PendingAppend::done(receipt), 0)).ok_or(rejection));
+            let receipt = stored.ok_or(SubmitError::Invalid(rejection))?;
+            return Ok(Queued { pending: PendingAppend::done(receipt), n_expired: 0 });
         }
+
         let records: &[NewRecord] = match &append.records {
             Records::Separate(batch) => &batch.records,
             Records::Storable(records) => &[NewRecord {
@@ -146,7 +169,7 @@ impl LogRegistry {
             Some(set) => self.expiry.count(set, (name, log), records).await,
             None => 0,
         };
-        Ok(Ok((log.submit_append(append).await?, n_expired)))
+        Ok(Queued { pending: log.submit_append(append).await?, n_expired })
     }
 
     /// A page of the logs that `is_visible` accepts, and the name after which the next page begins.

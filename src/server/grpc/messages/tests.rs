@@ -127,13 +127,13 @@ async fn a_compressed_message_counts_as_the_longest() {
 async fn a_batch_that_waits_for_the_log_is_counted() {
     let limits = limits();
     let n_reserved = || limits.budget.reserved_bytes();
-    let at_once = limits.submit(u64::MAX, future::ready(Ok(7)));
+    let at_once = limits.submit(u64::MAX, future::ready(Ok::<_, ServiceError>(7)));
     assert_eq!(at_once.await.expect("it needs no memory"), 7);
     let (accept, accepted) = oneshot::channel();
-    let waiting = limits.submit(1500, accepted.map(|taken| Ok(taken.is_ok())));
+    let waiting = limits.submit(1500, accepted.map(|taken| Ok::<_, ServiceError>(taken.is_ok())));
     let others = async {
         assert_eq!(n_reserved(), 1500);
-        let more = limits.submit(600, future::pending::<Result<(), _>>()).await;
+        let more = limits.submit(600, future::pending::<Result<(), ServiceError>>()).await;
         assert!(matches!(more, Err(ServiceError::Busy { waiting_bytes: 1500 })), "{more:?}");
         accept.send(()).expect("it waits");
     };

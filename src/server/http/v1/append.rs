@@ -14,7 +14,9 @@ use super::super::producer;
 use super::super::query::{Query, number};
 use super::append_body::{BodyFormat, EXPIRED};
 use crate::server::limits::record_check::check_records;
-use crate::service::{self, Append, Batch, Offset, Producer, Receipt, Records};
+use crate::service::{
+    self, Append, Batch, Offset, Producer, Queued, Receipt, Records, SubmitError,
+};
 
 const KNOWN: &[&str] = &["expect_offset", "split"];
 
@@ -106,7 +108,10 @@ pub(super) fn append(
             .map_err(|invalid| fail(Problem::of_record(invalid, records.len())));
         let append = Append::new(Records::Separate(Batch { records, expected_offset }), producer);
         let submitted = app.logs.submit(context.name(), &log, append, checked).await;
-        let (pending, n_expired) = submitted.map_err(|error| fail(error.into()))??;
+        let Queued { pending, n_expired } = submitted.map_err(|error| match error {
+            SubmitError::Invalid(problem) => problem,
+            SubmitError::Service(error) => fail(error.into()),
+        })?;
         Ok(created(&pending.receipt().await.map_err(|error| fail(error.into()))?, n_expired > 0))
     }
 }

@@ -29,6 +29,7 @@ use crate::records::partitioner::{KeyCheck, PartitionChoice, Partitioner, Router
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::service::{
     Append, Batch, LogHandle, NewRecord, Producer, Receipt, Records, ScanLimits, ServiceError,
+    SubmitError,
 };
 
 const KNOWN: &[&str] = &["partition", "partitioner", "timestamp", "split"];
@@ -289,13 +290,13 @@ async fn submit(
         let append =
             Append::new(Records::Separate(Batch { records, expected_offset: None }), producer);
         match app.logs.submit(&entry.name, &log, append, checked).await {
-            Ok(submitted) => {
-                let (pending, n_records) = submitted.map_err(|problem| *problem)?;
-                in_flight.push((partition, pending));
-                n_expired += n_records;
+            Ok(queued) => {
+                in_flight.push((partition, queued.pending));
+                n_expired += queued.n_expired;
             }
-            Err(error) if is_invalid => return Err(error.into()),
-            Err(error) => {
+            Err(SubmitError::Invalid(problem)) => return Err(*problem),
+            Err(SubmitError::Service(error)) if is_invalid => return Err(error.into()),
+            Err(SubmitError::Service(error)) => {
                 failed.push((partition, error));
                 break;
             }

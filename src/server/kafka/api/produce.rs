@@ -21,6 +21,7 @@ use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::blocking::spawn_blocking;
 use crate::service::{
     Append, Batch, LogHandle, NewRecord, PendingAppend, Producer, Records, ServiceError,
+    SubmitError,
 };
 use crate::wire::kafka::batch::RecordBatch;
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
@@ -285,7 +286,11 @@ async fn submit_batch(
         (Records::Separate(batch), checked, memory)
     };
     let append = Append { record_limit, keeps_times: true, ..Append::new(records, producer) };
-    let (pending, _) = call.broker.logs.submit(name, log, append, checked).await??;
+    let pending = match call.broker.logs.submit(name, log, append, checked).await {
+        Ok(queued) => queued.pending,
+        Err(SubmitError::Invalid(failure)) => return Err(failure),
+        Err(SubmitError::Service(error)) => return Err(error.into()),
+    };
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
 }
