@@ -295,8 +295,9 @@ impl Packer {
         if log.take_compaction_request() {
             schedule.make_compaction_due();
         }
-        let may_try = schedule.may_try(lacks_space, Instant::now());
-        if !may_try && !*has_met_damage {
+        schedule.note_space(lacks_space);
+        let is_paused = schedule.is_paused(Instant::now());
+        if is_paused && !*has_met_damage {
             return Ok(());
         }
         refresh_status(log, policy, schedule)?;
@@ -332,7 +333,7 @@ impl Packer {
             }
             return Ok(());
         }
-        if !may_try {
+        if is_paused {
             return Ok(());
         }
         match schedule.next_step(policy, situation, &mut lower_limit)? {

@@ -272,7 +272,8 @@ async fn submit_batch(
     }
     // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
     let (records, checked, _memory) = if let Some(records) = batch.storable.take()
-        && stored_batches::may_store(call, log, &records, max_record_bytes, requires_keys).await
+        && stored_batches::fits(call, log, &records, max_record_bytes, requires_keys)
+        && stored_batches::enable(call, records.summary().kind()).await
     {
         (Records::Storable(records), Ok(()), Reservation::default())
     } else {

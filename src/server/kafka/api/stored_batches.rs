@@ -75,7 +75,7 @@ const fn feature_of(kind: BatchKind) -> StoredFeature {
 
 /// Whether the log would take all these records unchanged. If not, they go the usual way, which names the record that
 /// is rejected.
-pub(super) async fn may_store(
+pub(super) fn fits(
     call: &Call<'_>,
     log: &LogHandle,
     records: &StorableRecords,
@@ -91,17 +91,18 @@ pub(super) async fn may_store(
         && TopicRules { requires_keys, times, stores_batches: true }.may_store(records, now_us())
         // An append that is about to be rejected must not end the rollback.
         && log.info().refusal.is_none()
-        && mark_catalog(call, records.summary().kind()).await
 }
 
-/// Makes the catalog say durably that logs have stored batches of this kind. Returns `false` if it can't say so yet.
-async fn mark_catalog(call: &Call<'_>, kind: BatchKind) -> bool {
+/// Makes the catalog say durably that logs have stored batches of this kind, which ends the rollback to releases that
+/// can't read them. Returns `false` if it can't say so yet.
+pub(super) async fn enable(call: &Call<'_>, kind: BatchKind) -> bool {
     let backend = &call.set.backend;
     if backend.cached_catalog().is_some_and(|catalog| catalog.is_marked_for(kind))
         && backend.is_catalog_durable()
     {
         return true;
     }
+
     let Some(term) = backend.leading_term() else { return false };
     let mark = match kind {
         BatchKind::Compressed => Change::MarkCompressedBatches,

@@ -96,14 +96,13 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    /// Whether the pause after a failure is over. It also ends when the disk fills up, since a pass may then use the
-    /// space that it had to leave for appends, and when the disk has space again.
-    pub(super) fn may_try(&mut self, lacks_space: bool, now: Instant) -> bool {
+    /// Ends the pause after a failure when the disk fills up, since a pass may then use the space that it had to leave
+    /// for appends, and when the disk has space again.
+    pub(super) const fn note_space(&mut self, lacks_space: bool) {
         if lacks_space != self.lacked_space {
             self.failure = None;
         }
         self.lacked_space = lacks_space;
-        !self.is_paused(now)
     }
 
     /// Whether the pause after a failure is running.

@@ -117,8 +117,8 @@ fn failures_back_off_until_a_pass_succeeds() {
     let mut schedule = Schedule::default();
     let pauses = [schedule.failed(false, now), schedule.failed(false, now)];
     assert_eq!(pauses, [FIRST_RETRY, 2 * FIRST_RETRY]);
-    assert!(!schedule.may_try(false, now + FIRST_RETRY));
-    assert!(schedule.may_try(false, now + 2 * FIRST_RETRY));
+    assert!(schedule.is_paused(now + FIRST_RETRY));
+    assert!(!schedule.is_paused(now + 2 * FIRST_RETRY));
     schedule.passed(None, Offset(u64::MAX), &Packed::default(), now);
     assert_eq!((schedule.failed(false, now), schedule.n_failures), (FIRST_RETRY, 3));
 }
@@ -126,13 +126,17 @@ fn failures_back_off_until_a_pass_succeeds() {
 #[test]
 fn a_pass_that_did_not_fit_is_tried_again_with_a_new_seal_once_the_disk_is_full() {
     let now = Instant::now();
+    let paused_after = |schedule: &mut Schedule, lacks_space| {
+        schedule.note_space(lacks_space);
+        schedule.is_paused(now)
+    };
     let mut schedule = after_pass(5, 5, 1000, now);
     schedule.sealed(Offset(7), now);
     schedule.failed(true, now);
-    assert!(!schedule.may_try(false, now) && schedule.may_try(true, now));
+    assert!(paused_after(&mut schedule, false) && !paused_after(&mut schedule, true));
     assert_eq!(step(&schedule, 9, NO_HOLD, now), Step::SealForCompaction);
     schedule.failed(true, now);
-    assert!(!schedule.may_try(true, now) && schedule.may_try(false, now));
+    assert!(paused_after(&mut schedule, true) && !paused_after(&mut schedule, false));
 }
 
 /// Whether a compressed log that ends at `next` is sealed.
