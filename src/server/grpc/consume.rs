@@ -229,7 +229,7 @@ impl ChunkReader {
     }
 
     /// Whether the log has the next record. A tailing reader waits for it.
-    async fn has_next(&mut self) -> Result<bool, ServiceError> {
+    async fn wait_for_next(&mut self) -> Result<bool, ServiceError> {
         if self.source.shutdown.is_requested() {
             return Err(ServiceError::Closed);
         }
@@ -245,7 +245,7 @@ impl ChunkReader {
 
     async fn next_chunk(&mut self) -> Result<Option<Chunk>, ServiceError> {
         while self.limits.end.is_none_or(|end| self.next < end) {
-            if !after_flush(self.has_next()).await? {
+            if !after_flush(self.wait_for_next()).await? {
                 return Ok(None);
             }
             let scan = || {

@@ -35,21 +35,21 @@ impl Compressions {
         self.planned.push((position, codec));
     }
 
-    /// Takes the batches of the planned partitions, unless the plain ones are too short, and compresses them as permits
-    /// become free. Never waits, because the caller holds a permit to read that other fetches need.
+    /// Takes the batches of the planned partitions, unless the uncompressed ones are too short, and compresses them as
+    /// permits become free. Never waits, because the caller holds a permit to read that other fetches need.
     pub(super) fn start(&mut self, found: &mut [Result<Found, Failure>]) {
         for (position, codec) in self.planned.drain(..) {
             let Ok((_, fetched)) = &mut found[position] else { continue };
             if fetched.batches.n_bytes - fetched.batches.stored_bytes < MIN_BYTES {
                 continue;
             }
-            let plain = mem::take(&mut fetched.batches.bytes);
+            let uncompressed = mem::take(&mut fetched.batches.bytes);
             let permits = Arc::clone(&self.permits);
             self.started.spawn(async move {
                 let permit = permits.acquire_owned().await;
                 let compress = move || {
                     let _permit = permit;
-                    (position, compress_batches(codec, &plain))
+                    (position, compress_batches(codec, &uncompressed))
                 };
                 spawn_blocking(compress).await.ok()
             });

@@ -104,10 +104,9 @@ mod tests {
     #[tokio::test]
     async fn as_many_batches_start_as_there_are_permits_and_they_come_in_order() {
         let permits = Arc::new(Semaphore::new(3));
-        let plain = (0, Bytes::new());
         let batches = [
             compressed(1),
-            plain,
+            (0, Bytes::new()),
             compressed(2),
             compressed(3),
             compressed(MAX_AHEAD_BYTES + 1),

@@ -25,7 +25,7 @@ pub(crate) struct LimitWarnings {
 struct RateLimiter(Option<Instant>);
 
 impl RateLimiter {
-    fn is_due(&mut self) -> bool {
+    fn try_acquire(&mut self) -> bool {
         let now = Instant::now();
         let is_due = self.0.is_none_or(|last| now - last >= INTERVAL);
         if is_due {
@@ -46,7 +46,7 @@ impl LimitWarnings {
         if self.is_for_probes {
             return self.probes_wait();
         }
-        if self.all_wait.is_due() {
+        if self.all_wait.try_acquire() {
             let max = config.max_connections;
             tracing::warn!(
                 "{protocol} connections wait for others to end: {max} are open, the limit of --max-connections"
@@ -59,7 +59,7 @@ impl LimitWarnings {
         if self.is_for_probes {
             return self.probes_wait();
         }
-        if self.address_waits.is_due() {
+        if self.address_waits.try_acquire() {
             let max = config.max_connections_per_address;
             tracing::warn!(
                 "{protocol} connections from {address} wait for others from there to end: {max} are open, the limit of \
@@ -78,7 +78,7 @@ impl LimitWarnings {
         if self.is_for_probes {
             return self.probes_wait();
         }
-        if self.address_closed.is_due() {
+        if self.address_closed.try_acquire() {
             let max = config.max_connections_per_address;
             let max_waiting = config.max_waiting();
             tracing::warn!(
@@ -89,7 +89,7 @@ impl LimitWarnings {
     }
 
     fn probes_wait(&mut self) {
-        if self.all_wait.is_due() {
+        if self.all_wait.try_acquire() {
             tracing::warn!(
                 "probes are queued or rejected: too many connections to the port of --health-addr are open"
             );
@@ -104,9 +104,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_warning_is_written_once_in_each_interval() {
         let mut limiter = RateLimiter::default();
-        assert!(limiter.is_due());
-        assert!(!limiter.is_due());
+        assert!(limiter.try_acquire());
+        assert!(!limiter.try_acquire());
         tokio::time::advance(INTERVAL).await;
-        assert!(limiter.is_due());
+        assert!(limiter.try_acquire());
     }
 }

@@ -48,14 +48,14 @@ impl Records {
         }
     }
 
-    fn into_plain(self) -> Batch {
+    fn into_separate(self) -> Batch {
         match self {
             Records::Separate(batch) => batch,
-            Records::Storable(_) => self.plain().into_owned(),
+            Records::Storable(_) => self.separate().into_owned(),
         }
     }
 
-    fn plain(&self) -> Cow<'_, Batch> {
+    fn separate(&self) -> Cow<'_, Batch> {
         match self {
             Records::Separate(batch) => Cow::Borrowed(batch),
             Records::Storable(records) => {
@@ -97,7 +97,8 @@ impl Append {
     /// Turns this into an append that is meant to fail, unless it is the retry of a stored one. No record can get its
     /// expected offset, and leaders of all versions recognize a duplicate before they compare that offset.
     pub(crate) fn into_duplicate_probe(self) -> Append {
-        let batch = Batch { expected_offset: Some(Offset(u64::MAX)), ..self.records.into_plain() };
+        let batch =
+            Batch { expected_offset: Some(Offset(u64::MAX)), ..self.records.into_separate() };
         Append { records: Records::Separate(batch), record_limit: None, keeps_times: false, ..self }
     }
 
@@ -143,7 +144,7 @@ impl Append {
         if matches!(&self.records, Records::Storable(it) if rules.may_store(it, now_us())) {
             return Ok(Cow::Borrowed(self));
         }
-        let mut batch = self.records.plain();
+        let mut batch = self.records.separate();
         if let Cow::Owned(records) = rules.apply::<ServiceError>(&batch.records, now_us)? {
             batch = Cow::Owned(Batch { records, ..*batch });
         }
@@ -169,7 +170,7 @@ impl Append {
 
     /// The records for a receiver that knows neither stored batches nor `keeps_times`.
     pub(crate) fn into_batch(self) -> Batch {
-        let mut batch = self.records.into_plain();
+        let mut batch = self.records.into_separate();
         if self.keeps_times {
             batch.records.iter_mut().for_each(NewRecord::keep_time_in_header);
         }

@@ -40,7 +40,7 @@ impl ExpiryCheck {
         if Box::pin(newest_time(log)).await >= Some(oldest_us) {
             return 0;
         }
-        if self.is_due(name.topic_name()) {
+        if self.try_claim_warning(name.topic_name()) {
             tracing::warn!(
                 log = name.as_str(),
                 "a client appends records whose timestamps are older than the retention, which may remove them at \
@@ -50,7 +50,7 @@ impl ExpiryCheck {
         n_records
     }
 
-    fn is_due(&self, topic: LogName) -> bool {
+    fn try_claim_warning(&self, topic: LogName) -> bool {
         let mut warned = self.warned.lock();
         warned.take_if(|(since, _)| since.elapsed() >= WARNING_INTERVAL);
         warned.get_or_insert_with(|| (Instant::now(), BTreeSet::new())).1.insert(topic)

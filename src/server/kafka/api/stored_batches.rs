@@ -59,10 +59,10 @@ pub(super) fn wants_uncompressed(
         return false;
     }
     let backend = &call.set.backend;
-    let is_topic_plain = backend.cached_catalog().is_some_and(|catalog| {
+    let is_topic_suitable = backend.cached_catalog().is_some_and(|catalog| {
         catalog.codec(partition).is_none() && !catalog.time_rules(partition).is_append_time
     });
-    is_topic_plain && backend.may_store(feature_of(kind))
+    is_topic_suitable && backend.may_store(feature_of(kind))
 }
 
 const fn feature_of(kind: BatchKind) -> StoredFeature {
