@@ -14,7 +14,7 @@ use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodec
 use crate::server::kafka::failure::without_producer_fenced;
 use crate::server::kafka::fencing::{BatchTransaction, producer_epoch, transaction_of_batch};
 use crate::server::kafka::producer_codecs::CompressedBatch;
-use crate::server::kafka::unacknowledged::Unacknowledged;
+use crate::server::kafka::unacknowledged::{BatchId, Unacknowledged};
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
@@ -53,6 +53,15 @@ const WITH_START_OFFSET: [ErrorCode; 7] = [
 /// The first version that has the error `TRANSACTION_ABORTABLE`.
 const ABORTABLE_SINCE: i16 = 11;
 
+/// What has become of the batch for one partition.
+struct Partition {
+    index: i32,
+    /// The log's start offset, or -1 if there is no log.
+    lowest: i64,
+    batch_id: Option<BatchId>,
+    submitted: Result<Submitted, Failure>,
+}
+
 /// An append in flight.
 struct Submitted {
     pending: PendingAppend,
@@ -88,69 +97,145 @@ pub(in crate::server::kafka) async fn submit(
     request: Produce,
     unacknowledged: &Arc<Unacknowledged>,
     is_redirected: &mut bool,
-    mut out: Writer,
+    out: Writer,
 ) -> Accepted {
-    let mut topics = Vec::with_capacity(request.topics.len());
     let mut may_continue = !unacknowledged.has_too_many_failures();
     let id = request.transactional_id.as_deref();
     let checked = match request.acks {
         -1..=1 => id.map_or(Ok(()), |id| call.check_transactional_id(id)),
         _ => Err(code::INVALID_REQUIRED_ACKS.because("use acks=all, 1 or 0")),
     };
+
+    let mut topics = Vec::with_capacity(request.topics.len());
     for (name, batches) in request.topics {
         let topic = checked.clone().and_then(|()| {
             let topic = call.existing_topic(&name, Action::Produce)?;
             check_leader(call.set.backend.leading_term().is_some(), is_redirected)?;
             Ok(topic)
         });
+        let mut decompressor = decompressor_for(call, topic.as_ref().ok(), &batches);
+
         let mut partitions = Vec::with_capacity(batches.len());
-        let permitted = if topic.is_ok() { &batches[..] } else { &[] };
-        let is_compressed = permitted.iter().any(|(_, bytes)| RecordBatch::is_compressed_in(bytes));
-        let codecs = match topic.as_ref().ok().and_then(|topic| topic.partition(0)) {
-            Some(first) if is_compressed => stored_batches::stored_codecs(call, &first),
-            _ => StoredCodecs::None,
-        };
-        let mut decompressor = Decompressor::new(&call.broker.decompressions, permitted, codecs);
         for &(index, ref bytes) in &batches {
             let producer = RecordBatch::producer_in(bytes);
             let listed = producer.map(|producer| unacknowledged.add((&name, index), producer));
+            let batch_id = listed.map(|(id, _)| id);
             let is_pipelined = listed.is_some_and(|(_, follows_another)| follows_another);
+
             let log = call.partition(&topic, index).await;
             let lowest = log.as_ref().map_or(-1, |log| log.info().lowest.0.cast_signed());
             let ahead = decompressor.next().await;
-            let submitted = async {
-                let log = log?;
-                let name = topic.as_ref().ok().and_then(|topic| topic.partition(index));
-                let partition = (&name.unwrap_or_default(), &log);
-                submit_batch(call, id, partition, (bytes, ahead), is_pipelined).await
+            let submitted = match log {
+                Ok(log) => {
+                    let name = topic.as_ref().ok().and_then(|topic| topic.partition(index));
+                    let name = name.unwrap_or_default();
+                    submit_batch(call, id, &name, &log, bytes, ahead, is_pipelined).await
+                }
+                Err(failure) => Err(failure),
             };
-            let submitted = submitted.await;
+
             may_continue &= !submitted.as_ref().is_err_and(|failure| failure.is_transient);
-            partitions.push((index, lowest, listed.map(|(id, _)| id), submitted));
+            partitions.push(Partition { index, lowest, batch_id, submitted });
         }
         topics.push((name, partitions));
     }
-    let unacknowledged = Arc::clone(unacknowledged);
-    let respond = async move {
-        out.count(topics.len());
-        for (name, partitions) in topics {
-            out.string(&name).count(partitions.len());
-            for (index, lowest, batch_id, submitted) in partitions {
-                let appended = async { stored(submitted?).await }.await;
-                if let Some(id) = batch_id {
-                    unacknowledged
-                        .finish(id, appended.as_ref().err().is_none_or(has_lost_transaction));
-                }
-                let appended = appended.map_err(|failure| in_version(failure, out.version));
-                out.i32(index).outcome(Resource::Partition(&name, index), &appended);
-                write_offsets(&mut out, &appended, lowest);
-            }
-            out.end();
-        }
-        out.throttle(1);
-        out
+
+    Accepted { response: Box::pin(respond(topics, Arc::clone(unacknowledged), out)), may_continue }
+}
+
+/// Checks a batch, and hands it to its log: as it came if it can be stored that way, and otherwise as separate records.
+async fn submit_batch(
+    call: &Call<'_>,
+    transactional_id: Option<&str>,
+    name: &LogName,
+    log: &LogHandle,
+    bytes: &Bytes,
+    ahead: Option<Decompressed>,
+    is_pipelined: bool,
+) -> Result<Submitted, Failure> {
+    let (decompressed, _permit) = ahead.unzip();
+    let mut batch = decompressed.map_or_else(|| RecordBatch::check(bytes), Ok)?;
+    let transaction = transaction_of(call, transactional_id, name, log, &batch).await?;
+    let producer = producer_of(call, &batch, &transaction, is_pipelined)?;
+
+    let is_compressed = RecordBatch::is_compressed_in(bytes);
+    let own_limit = log.info().max_record_bytes;
+    // Kafka compares a topic's limit with the compressed batch. If that fits, only the server limits its records.
+    let fits_compressed = is_compressed && bytes.len() as u64 <= own_limit;
+    let record_limit = fits_compressed.then(|| call.set.backend.limits().max_record_bytes);
+    let max_record_bytes = record_limit.unwrap_or(own_limit);
+    let time_rules = log.time_rules();
+    let timed_log = time_rules.is_append_time.then(|| log.clone());
+    let requires_keys = is_compacted(call, name);
+
+    if !requires_keys && !is_compressed && stored_batches::wants_uncompressed(call, name, &batch) {
+        batch.prepare_plain();
+    }
+    // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
+    let (records, checked, _memory) = if let Some(records) = batch.storable.take()
+        && stored_batches::fits(call, log, &records, max_record_bytes, requires_keys)
+        && stored_batches::enable(call, records.summary().kind()).await
+    {
+        (Records::Storable(records), Ok(()), Reservation::default())
+    } else {
+        let (mut batch, memory) =
+            decode(call, batch, max_record_bytes, timed_log.is_some()).await?;
+        let timestamps =
+            TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).under(time_rules);
+        let checked = check_records(&mut batch.records, max_record_bytes, timestamps)
+            .map_err(of_record)
+            .and_then(|()| if requires_keys { check_keys(&batch.records) } else { Ok(()) });
+        (Records::Separate(batch), checked, memory)
     };
-    Accepted { response: Box::pin(respond), may_continue }
+
+    let append = Append { record_limit, keeps_times: true, ..Append::new(records, producer) };
+    let pending = match call.broker.logs.submit(name, log, append, checked).await {
+        Ok(queued) => queued.pending,
+        Err(SubmitError::Invalid(failure)) => return Err(failure),
+        Err(SubmitError::Service(error)) => return Err(error.into()),
+    };
+    let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
+    Ok(Submitted { pending, is_pipelined, timed_log, compressed })
+}
+
+/// Waits until each batch is stored or has failed, and writes the response.
+async fn respond(
+    topics: Vec<(String, Vec<Partition>)>,
+    unacknowledged: Arc<Unacknowledged>,
+    mut out: Writer,
+) -> Writer {
+    out.count(topics.len());
+    for (name, partitions) in topics {
+        out.string(&name).count(partitions.len());
+        for Partition { index, lowest, batch_id, submitted } in partitions {
+            let appended = async { stored(submitted?).await }.await;
+            if let Some(id) = batch_id {
+                unacknowledged.finish(id, appended.as_ref().err().is_none_or(has_lost_transaction));
+            }
+
+            let appended = appended.map_err(|failure| in_version(failure, out.version));
+            out.i32(index).outcome(Resource::Partition(&name, index), &appended);
+            write_offsets(&mut out, &appended, lowest);
+        }
+        out.end();
+    }
+    out.throttle(1);
+    out
+}
+
+/// The batches of a topic that was rejected, which is `None` here, aren't decompressed.
+fn decompressor_for<'a>(
+    call: &Call<'a>,
+    topic: Option<&LogName>,
+    batches: &'a [(i32, Bytes)],
+) -> Decompressor<'a> {
+    let permitted = if topic.is_some() { batches } else { &[] };
+    let is_compressed = permitted.iter().any(|(_, bytes)| RecordBatch::is_compressed_in(bytes));
+    let codecs = match topic.and_then(|topic| topic.partition(0)) {
+        Some(first) if is_compressed => stored_batches::stored_codecs(call, &first),
+        _ => StoredCodecs::None,
+    };
+    Decompressor::new(&call.broker.decompressions, permitted, codecs)
 }
 
 /// Fails unless this node is the leader, and has been for all earlier batches of the connection. Otherwise this batch
@@ -231,71 +316,6 @@ async fn stored(submitted: Submitted) -> Result<Stored, Failure> {
     }
 }
 
-async fn submit_batch(
-    call: &Call<'_>,
-    transactional_id: Option<&str>,
-    (name, log): (&LogName, &LogHandle),
-    (bytes, ahead): (&Bytes, Option<Decompressed>),
-    is_pipelined: bool,
-) -> Result<Submitted, Failure> {
-    let (decompressed, _permit) = ahead.unzip();
-    let mut batch = decompressed.map_or_else(|| RecordBatch::check(bytes), Ok)?;
-    let transaction = transaction_of(call, transactional_id, name, log, &batch).await?;
-    let producer = batch
-        .producer
-        .map(|producer| producer_of(call, producer, transaction.n_resumptions))
-        .transpose()?;
-    let producer = producer.map(|producer| producer.in_transaction(transaction.number));
-    // A producer that the log doesn't know may normally start at any sequence. But if an earlier batch is
-    // unacknowledged and the log still doesn't know the producer, then that batch has failed, and this one must not
-    // overtake it. With `not_before` 0, the log rejects this batch in that case.
-    let producer = producer.map(|producer| {
-        if is_pipelined {
-            producer.not_before(Some(Offset(0)))
-        } else {
-            producer.starting_anywhere()
-        }
-    });
-    let own_limit = log.info().max_record_bytes;
-    // Kafka compares a topic's limit with the compressed batch. If that fits, only the server limits its records.
-    let fits_compressed = RecordBatch::is_compressed_in(bytes) && bytes.len() as u64 <= own_limit;
-    let record_limit = fits_compressed.then(|| call.set.backend.limits().max_record_bytes);
-    let max_record_bytes = record_limit.unwrap_or(own_limit);
-    let time_rules = log.time_rules();
-    let timed_log = time_rules.is_append_time.then(|| log.clone());
-    let requires_keys = is_compacted(call, name);
-    if !requires_keys
-        && !RecordBatch::is_compressed_in(bytes)
-        && stored_batches::wants_uncompressed(call, name, &batch)
-    {
-        batch.prepare_plain();
-    }
-    // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
-    let (records, checked, _memory) = if let Some(records) = batch.storable.take()
-        && stored_batches::fits(call, log, &records, max_record_bytes, requires_keys)
-        && stored_batches::enable(call, records.summary().kind()).await
-    {
-        (Records::Storable(records), Ok(()), Reservation::default())
-    } else {
-        let (mut batch, memory) =
-            decode(call, batch, max_record_bytes, timed_log.is_some()).await?;
-        let timestamps =
-            TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).under(time_rules);
-        let checked = check_records(&mut batch.records, max_record_bytes, timestamps)
-            .map_err(of_record)
-            .and_then(|()| if requires_keys { check_keys(&batch.records) } else { Ok(()) });
-        (Records::Separate(batch), checked, memory)
-    };
-    let append = Append { record_limit, keeps_times: true, ..Append::new(records, producer) };
-    let pending = match call.broker.logs.submit(name, log, append, checked).await {
-        Ok(queued) => queued.pending,
-        Err(SubmitError::Invalid(failure)) => return Err(failure),
-        Err(SubmitError::Service(error)) => return Err(error.into()),
-    };
-    let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
-    Ok(Submitted { pending, is_pipelined, timed_log, compressed })
-}
-
 /// Decodes the records of a batch. Returns them with the reservation of their memory.
 async fn decode(
     call: &Call<'_>,
@@ -307,6 +327,7 @@ async fn decode(
     let server_limit = call.set.backend.limits().max_record_bytes;
     let max_bytes = MAX_BATCH_BYTES.max(server_limit + (1 << 20)) as usize;
     batch.check_length(max_bytes)?;
+
     let mut memory = match batch.memory_bytes(max_bytes) {
         ..=FREE_BYTES => Reservation::default(),
         n_bytes => budget.reserve(n_bytes).await,
@@ -316,6 +337,7 @@ async fn decode(
         batch = decompressed
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
+
     let mut batch = Batch { records: batch.decode()?, expected_offset: None };
     if is_append_time {
         // The log would do this too, but on a copy of the records.
@@ -325,6 +347,7 @@ async fn decode(
     if size.content_bytes + MAX_CREATED_BYTES > max_record_bytes {
         count_times_near_limit(&mut batch.records, max_record_bytes);
     }
+
     // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
     let _ = budget.resize(&mut memory, size.memory_bytes as usize);
     Ok((batch, memory))
@@ -392,20 +415,31 @@ fn of_record(InvalidRecord { number, error }: InvalidRecord) -> Failure {
 
 fn producer_of(
     call: &Call<'_>,
-    (id, epoch, sequence): (i64, i16, i32),
-    n_resumptions: u16,
-) -> Result<Producer, ServiceError> {
+    batch: &RecordBatch,
+    transaction: &BatchTransaction,
+    is_pipelined: bool,
+) -> Result<Option<Producer>, ServiceError> {
+    let Some((id, epoch, sequence)) = batch.producer else { return Ok(None) };
+
     // The batches that a timeout has rejected leave gaps in the sequences. So a producer that has resumed gets a name
     // that no log knows, and may start anywhere.
-    let name: &[u8] = match n_resumptions {
+    let name: &[u8] = match transaction.n_resumptions {
         0 => &id.to_be_bytes(),
-        _ => &[&id.to_be_bytes()[..], &epoch.to_be_bytes(), &n_resumptions.to_be_bytes()].concat(),
+        count => &[&id.to_be_bytes()[..], &epoch.to_be_bytes(), &count.to_be_bytes()].concat(),
     };
     // A negative number becomes a huge one, which `Producer::new` rejects.
     let epoch = i64::from(epoch).cast_unsigned();
     let sequence = i64::from(sequence).cast_unsigned();
-    Ok(Producer::new(call.caller.producer_owner(), name, epoch, sequence)
-        .map_err(LogError::from)?)
+    let producer = Producer::new(call.caller.producer_owner(), name, epoch, sequence);
+    let producer = producer.map_err(LogError::from)?.in_transaction(transaction.number);
+
+    // A producer that the log doesn't know may normally start at any sequence. But if an earlier batch is
+    // unacknowledged and the log still doesn't know the producer, then that batch has failed, and this one must not
+    // overtake it. With `not_before` 0, the log rejects this batch in that case.
+    if is_pipelined {
+        return Ok(Some(producer.not_before(Some(Offset(0)))));
+    }
+    Ok(Some(producer.starting_anywhere()))
 }
 
 #[cfg(test)]
