@@ -126,6 +126,7 @@ impl ServerConfig {
             max_record_bytes.saturating_mul(MAX_ESCAPE_BYTES).saturating_add(BODY_SLACK_BYTES);
         let max_body_bytes = if as_json > MIN_BODY_BYTES { as_json } else { MIN_BODY_BYTES };
         let two_bodies = max_body_bytes.saturating_mul(2);
+
         ServerConfig {
             protection: Protection { tls: None, guard: None },
             max_connections: 4096,

@@ -193,6 +193,7 @@ impl Service {
             waits: Arc::clone(&logs.vitals.waits),
             shutdown: shutdown.clone(),
         };
+
         let http = async {
             let Some(listener) = listeners.http else { return };
             let address = listener.local_addr().ok();
@@ -215,6 +216,7 @@ impl Service {
                 .run(extra.take_with(listener), LimitWarnings::default(), serve)
                 .await;
         };
+
         let grpc = async |endpoint: Option<(TcpListener, GrpcEndpoint)>| {
             let Some((listener, endpoint)) = endpoint else { return };
             let calls =
@@ -231,6 +233,7 @@ impl Service {
                 .run(extra.take_with(listener), LimitWarnings::default(), serve)
                 .await;
         };
+
         let address = addresses.grpc.clone().unwrap_or_default();
         let internal = listeners.grpc.map(|listener| (listener, GrpcEndpoint::Internal(address)));
         let external =
@@ -259,6 +262,7 @@ impl Service {
             shutdown,
         };
         let router = Arc::new(http::probe_router(parts));
+
         let accept_loop = AcceptLoop {
             protocol: Protocol::Http.as_str(),
             config: Arc::clone(&config),
@@ -292,6 +296,7 @@ async fn serve_kafka(
     let accept_loop = accept_loop(kafka::PROTOCOL);
     let config = Arc::clone(&accept_loop.config);
     let broker = Arc::new(Broker::new(Arc::clone(logs), config, topics, groups, metrics));
+
     let accept_loops = listeners.into_iter().map(|(listener, endpoint)| {
         let broker = Arc::clone(&broker);
         let shutdown = accept_loop.shutdown.clone();
@@ -306,6 +311,7 @@ async fn serve_kafka(
         };
         accept_loop.clone().run(extra.take_with(listener), LimitWarnings::default(), serve)
     });
+
     tokio::select! {
         _ = join_all(accept_loops) => {}
         never = broker.coordinate() => match never {},

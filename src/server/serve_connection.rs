@@ -101,6 +101,7 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
     let slots = &*slots;
     let stream = ResettingStream::new(stream, progress.clone());
     let admission = &Admission::by(config.protection.guard.clone());
+
     let service = service_fn(move |request: Request<Incoming>| {
         let open = (tracker.begin(!request.is_end_stream()), slots.requests.begin());
         let version = request.version();
@@ -119,6 +120,7 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
             )
         })
     });
+
     let stream = with_write_timeout(stream, config.write_stall_timeout);
     let deadline = HeadDeadline::new(tracker.clone(), config.header_read_timeout);
     let stream = TokioIo::new(ReadDeadline::new(stream, deadline));
@@ -129,6 +131,7 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         .max_header_size(config.max_header_bytes.max(MIN_HEADER_BYTES))
         .half_close(half_closes)
         .serve_connection(stream, service);
+
     let end = async {
         tokio::select! { () = slots.requests.idle_for(config.idle_timeout) => {} () = slots.http_end() => {} }
     };
@@ -231,6 +234,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let admission = Admission::by(config.protection.guard.clone());
     // A connection has one password checked at a time, or its calls alone could fill the queue for hashing.
     let login_turn = Arc::new(tokio::sync::Mutex::new(()));
+
     let service = service_fn(move |request: Request<Incoming>| {
         let open = call_counter.begin();
         let mut request = bodies.request(request);
@@ -250,6 +254,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
             Ok::<_, Infallible>(response.map(|body| GuardedBody { body, _guard: open }))
         })
     });
+
     let stream = SharedWrite::new(with_write_timeout(stream, config.write_stall_timeout));
     let deadline = PrefaceDeadline::new(config.header_read_timeout);
     let stream = TokioIo::new(coalescer.server(ReadDeadline::new(stream, deadline)));
@@ -270,6 +275,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         .keep_alive_interval(config.keep_alive_interval)
         .keep_alive_timeout(config.keep_alive_timeout)
         .serve_connection(stream, service);
+
     let idle = async {
         tokio::select! { () = open_calls.idle_for(config.idle_timeout) => {} () = slots.grpc_end() => {} }
     };

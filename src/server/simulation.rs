@@ -29,6 +29,7 @@ pub(crate) async fn serve_kafka(listener: TcpListener, logs: LogRegistry) -> io:
         Arc::new(Broker::new(Arc::new(logs), config, topics, <_>::default(), &Metrics::default()));
     let coordinator = Arc::clone(&broker);
     tokio::spawn(async move { coordinator.coordinate().await });
+
     let endpoint = Endpoint {
         address: listener.local_addr()?.to_string().into(),
         is_external: false,

@@ -130,6 +130,7 @@ impl Vitals {
             file: fault.path.display().to_string(),
             ..DamageStats::default()
         };
+
         metrics.watch_health(move || HealthStats {
             longest_wait: self.waits.longest().map(|(waited, _)| waited).unwrap_or_default(),
             is_peer_certificate_rejected: self.certificate_problem.lock().is_some(),

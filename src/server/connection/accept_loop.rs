@@ -70,6 +70,7 @@ impl AcceptLoop {
         let mut connections = JoinSet::new();
         let mut arrivals =
             Arrivals { listeners, waits: Arc::clone(&self.waits), may_have_waited: false };
+
         while let Some((stream, address)) =
             self.until_shutdown(&mut connections, arrivals.next()).await
         {
@@ -83,6 +84,7 @@ impl AcceptLoop {
             let slot = self.until_shutdown(&mut connections, claim.slot()).await;
             drop(wait);
             let Some(all_slot) = slot else { break };
+
             if arrivals.may_have_waited && has_hung_up(&stream) {
                 continue;
             }
@@ -91,6 +93,7 @@ impl AcceptLoop {
             if matches!(claim, SlotClaim::Rejected) {
                 continue;
             }
+
             let accept_loop = self.clone();
             let serve = serve.clone();
             connections.spawn(async move {
@@ -101,6 +104,7 @@ impl AcceptLoop {
                 drop(open);
             });
         }
+
         drop(arrivals);
         drain(connections, config.grace).await;
     }
@@ -203,6 +207,7 @@ async fn accept(listeners: &[TcpListener], waits: &Arc<Waits>) -> (TcpStream, So
             }
             polled
         });
+
         match accepted.await {
             Ok((stream, address)) => {
                 if let Err(error) = stream.set_nodelay(true) {

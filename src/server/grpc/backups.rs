@@ -141,6 +141,7 @@ pub(super) async fn frames(
 ) -> Result<extended::ReadFramesResponse, Status> {
     let message = request.get_ref();
     let (name, log) = consumed(service, &request, (&message.log, &message.log_id)).await?;
+
     let read = || async {
         let range = Offset(message.offset)..Offset(message.end_offset);
         let frames = log.frames_as(range, FrameForm::accepted(message.accepts_batches)).await?;
@@ -151,6 +152,7 @@ pub(super) async fn frames(
     let read = memory.read(read, |(frames, table)| frames.bytes.len() + table.len()).await;
     let (frames, table) = read.map_err(|error| status(&error))?;
     check_accepted(&name, &frames, message)?;
+
     Ok(extended::ReadFramesResponse {
         frames: frames.bytes.into(),
         next_offset: frames.next.0,

@@ -101,10 +101,12 @@ impl Calls {
         let append = AppendCall::of(request.uri().path())
             .map(|append| (append, Arc::clone(&self.rejections)));
         let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
+
         let (responding, mut admitted) =
             catch_unwind(AssertUnwindSafe(|| self.begin(request, client)))
                 .unwrap_or_else(|_| (ready(Ok(panicked())).boxed(), Admitted::default()));
         let mut responding = AssertUnwindSafe(responding).catch_unwind().instrument(call.span());
+
         async move {
             let outcome = tokio::select! {
                 biased;
@@ -117,6 +119,7 @@ impl Calls {
                 Err(exceeded) => exceeded.into_http(),
             };
             correct_size_code(response.headers_mut());
+
             let code = || response.headers().get(STATUS);
             let summary = response.extensions().get::<ResponseSummary>();
             tracing::info!(
@@ -128,6 +131,7 @@ impl Calls {
                 duration_us = u64::try_from(call.age().as_micros()).unwrap_or(u64::MAX),
                 "call"
             );
+
             if let Some((append, rejections)) = append {
                 response = append.log_rejection(response, address, &rejections);
             }
@@ -145,6 +149,7 @@ impl Calls {
                 return (respond_early(request, *response).map(Ok).boxed(), Admitted::default());
             }
         };
+
         let compresses = wants_compression(request.headers());
         let (mut request, memory) = self.limits.apply(request, access, caller.lease());
         // Extensions take allocations. A unary append needs neither of these, since its response has a few bytes.
@@ -163,6 +168,7 @@ impl Calls {
         if !caller.is_plain() {
             request.extensions_mut().insert(caller.clone());
         }
+
         let responding = if request.uri().path().starts_with(LOG) {
             let mut methods = self.methods.clone();
             if compresses {
@@ -182,6 +188,7 @@ impl Calls {
                 .map_ok(|response| response.map(tonic::body::Body::new))
                 .boxed()
         };
+
         let caller = caller.has_identity().then(|| Box::new(caller));
         (responding, Admitted { deadline, caller, response_memory, _memory: Some(memory) })
     }
@@ -200,6 +207,7 @@ impl Calls {
             *response.status_mut() = StatusCode::UNSUPPORTED_MEDIA_TYPE;
             return Err(response);
         }
+
         let access = access::access(request.uri().path());
         // The permission to change the cluster is that on the default log, whatever the call names.
         let is_for_records =
@@ -207,6 +215,7 @@ impl Calls {
         let name =
             headers.get(const { HeaderName::from_static(LOG_NAME) }).filter(|_| is_for_records);
         let name = name.map(|name| String::from_utf8_lossy(name.as_bytes()));
+
         // Only callers with valid credentials learn which methods don't exist.
         let needed = access.unwrap_or(Access::Known);
         let remote = Remote {
@@ -222,6 +231,7 @@ impl Calls {
             Denial::BadName(error) => reject(status(&error)),
             Denial::Busy => reject(too_many_logins()),
         })?;
+
         let unknown = || {
             reject(Status::unimplemented("there is no such method; reflection lists all methods"))
         };

@@ -103,11 +103,13 @@ pub(super) async fn in_batches(
     let or_default = |requested: u32, default: u32, max: u32| {
         (if requested == 0 { default } else { requested.min(max) }) as usize
     };
+
     let info = source.log.latest_info().await?;
     let at = Offset(request.offset);
     if at < info.lowest || at > source.log.append_offset() {
         return Err(ServiceError::OutOfRange { offset: at, lowest: info.lowest, next: info.next });
     }
+
     let end_now = (!request.follow).then_some(info.next);
     let limits = ScanLimits {
         end: request.end_offset.map(Offset).into_iter().chain(end_now).min(),
@@ -125,6 +127,7 @@ pub(super) async fn in_batches(
         buffer_memory: Reservation::default(),
         has_sent: false,
     };
+
     let message = |chunk: Chunk| extended::ConsumeBatchResponse {
         next_offset: Some(chunk.next.0),
         records: chunk.records.into_iter().map(extended::Record::from).collect(),

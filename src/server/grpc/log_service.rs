@@ -271,9 +271,11 @@ async fn describe(
     for &timestamp_us in timestamps_us {
         offsets_at.push(log.offset_at_time(timestamp_us).await?.0);
     }
+
     let details = log.details().await?;
     // Read last, so that none of the offsets above is past the end that it reports.
     let (info, end) = log.info_and_end();
+
     Ok(extended::GetLogResponse {
         lowest_offset: info.lowest.0,
         next_offset: info.next.0,

@@ -306,6 +306,7 @@ impl extended::logs_server::Logs for LogService {
             if message.hold == Some(true) {
                 target::named(&self.admission, &caller, log, Action::Admin)?;
             }
+
             let expected = match message.expected {
                 Some(cursor_update::Expected::ExpectedOffset(offset)) => {
                     Expected::At(Offset(offset))
@@ -328,11 +329,13 @@ impl extended::logs_server::Logs for LogService {
                 },
             ));
         }
+
         let cursors = updates.iter().map(|(log, _, update)| (log, &*update.name)).collect();
         groups::require_for_cursors(self.set()?, &caller, cursors).await?;
         let released = updates.iter().filter(|(_, _, update)| update.hold == Some(false));
         let released = released.map(|(log, _, update)| (log, &*update.name)).collect();
         groups::require_for_holds(self.set()?, &caller, released).await?;
+
         respond(self.logs.set_cursors(&actor, updates).await, |cursors| {
             extended::SetCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }
         })

@@ -176,6 +176,7 @@ impl<B> LimitedBody<B> {
                 }
             }
         }
+
         if !self.needs_memory {
             return Ok(());
         }

@@ -45,6 +45,7 @@ pub(in crate::server) fn calls(
     let timestamps = TimestampLimit::new(config);
     let response_budget =
         Arc::new(ResponseBudget::new(config.max_record_bytes, config.write_stall_timeout));
+
     let health = HealthService::server(Arc::clone(&logs), shutdown.clone());
     let cluster = ClusterService::server(Arc::clone(&logs));
     let admission = Admission::by(config.protection.guard.clone());
@@ -58,6 +59,7 @@ pub(in crate::server) fn calls(
         endpoint,
         shutdown,
     });
+
     Calls {
         logs,
         methods: LogServer::from_arc(Arc::clone(&service))

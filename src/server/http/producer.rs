@@ -25,6 +25,7 @@ pub(super) fn of(headers: &HeaderMap, caller: &Caller) -> Result<Option<Producer
     if !headers.keys().any(|name| is_header(name.as_str())) {
         return Ok(None);
     }
+
     let bad = |name: &str, reason: &str| {
         Box::new(
             RequestError::BadHeader { name: name.to_owned(), reason: reason.to_owned() }.into(),
@@ -39,6 +40,7 @@ pub(super) fn of(headers: &HeaderMap, caller: &Caller) -> Result<Option<Producer
         let parsed = text(name)?.map(|text| number(&String::from_utf8_lossy(text)));
         parsed.transpose().map_err(|reason| bad(name, &reason))
     };
+
     let producer = match (text(KEY)?, text(ID)?, integer(SEQUENCE)?, integer(EPOCH)?) {
         (Some(key), None, None, None) => Producer::key(caller.name(), key),
         (None, Some(id), Some(sequence), epoch) => {

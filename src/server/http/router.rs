@@ -68,11 +68,13 @@ impl Router {
         let origins = &self.app.origins;
         let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
         let page = origins.has_pages().then(|| Box::new(origins.page(&request).cloned()));
+
         let panicked = |_| Problem::from(RequestError::Panicked).into_response();
         let begin = AssertUnwindSafe(|| self.begin(operation, request, client));
         let (responding, caller) =
             catch_unwind(begin).unwrap_or_else(|panic| (ready(panicked(panic)).boxed(), None));
         let responding = AssertUnwindSafe(responding).catch_unwind().instrument(span.clone());
+
         responding.map(move |outcome| {
             let response = outcome.unwrap_or_else(panicked);
             let mut response = response_memory::count(&self.app.response_budget, &method, response);
@@ -87,6 +89,7 @@ impl Router {
             {
                 self.app.rejections.warn(client.address, subject_of(&response), rejection);
             }
+
             let took = started.elapsed();
             let status = response.status();
             note_answer(&span, status.as_str(), status.is_server_error());
@@ -102,6 +105,7 @@ impl Router {
                 duration_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
                 "request"
             );
+
             if let Some(page) = page {
                 cors::allow_page(*page, response.headers_mut());
             }
@@ -129,6 +133,7 @@ impl Router {
         {
             return (ready(preflight).boxed(), None);
         }
+
         match admit(&self.app, operation.access, &request, client) {
             Ok(context) => {
                 let caller = context.caller.has_identity().then(|| context.caller.clone());
@@ -184,11 +189,13 @@ fn admit(
     client: &Client,
 ) -> Result<Context, Box<Problem>> {
     app.origins.check(request).map_err(Problem::from)?;
+
     // The welcome page has no data, and leads to the console's login.
     let is_open = (app.has_console && welcome::is_visit(request))
         || (app.logs.vitals.has_registry && registry::is_open(request.uri().path()));
     let access = if is_open { Access::Open } else { access };
     let name = context::log_name(request).filter(|_| access.uses_log());
+
     let remote = Remote {
         protocol: Protocol::Http.as_str(),
         address: client.address.map(|address| address.0),
@@ -199,12 +206,14 @@ fn admit(
     let caller = app.admission.admit(access, name.as_deref(), remote, request);
     let caller = caller.map_err(Problem::from)?;
     let log_id = context::log_id(request).map_err(Problem::from)?;
+
     if access.uses_log()
         && let Err(starting) = app.logs.default_log()
         && !works_while_starting(request)
     {
         return Err(Problem::from(starting).into());
     }
+
     // Only reads may wait for long, and have to detect that their client has disconnected.
     let peer = client.peer.as_ref().filter(|_| request.method() == Method::GET).cloned();
     Ok(Context { app: Arc::clone(app), caller, address: client.address, log_id, peer })

@@ -161,6 +161,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         slots,
         shutdown,
     };
+
     if let End::Violation(reason) = connection.run().await {
         broker.rejections.warn_of_connection(client.address, &connection.header.client_id, &reason);
     }
@@ -187,6 +188,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             }
         }]);
         let max_bytes = self.broker.config.max_body_bytes as usize;
+
         while !self.is_ending {
             let is_logged_in = self.login.caller.is_some();
             if expired.deadline() != self.login.deadline {
@@ -292,9 +294,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if self.offered_protocol.is_some_and(|offered| offered > self.broker.offered_protocol()) {
             return Err(End::Quiet);
         }
+
         if self.login.expects_bare_message() {
             return self.authenticate_bare(&bytes).await;
         }
+
         let (DecodedRequest { request, .. }, mut element_memory) = self.admit(bytes).await?;
         let api = self.header.api();
         // These requests may wait for a whole rebalance, so they release their reservations. The data that they leave
@@ -311,6 +315,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             _held: (self.slots.requests.begin(), reservation),
         };
         let mut out = self.header.response();
+
         if api != Some(ApiKey::Produce) {
             self.drain().await?;
         }
@@ -349,6 +354,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 open.response_memory = Box::pin(self.respond(request, &mut out)).await?
             }
         }
+
         self.finish(open, out, true).await?;
         self.stream.flush().await?;
         if is_last { Err(End::Quiet) } else { Ok(()) }

@@ -66,6 +66,7 @@ impl<'a> FrameReader<'a> {
                 self.oversized = Some(OversizedRequest::new(length, max_bytes));
                 break;
             }
+
             if self.buffer.len() >= end {
                 return Ok(Some(self.take(end)));
             }
@@ -77,6 +78,7 @@ impl<'a> FrameReader<'a> {
                 return Ok(None);
             }
         }
+
         timeout_at(self.deadline(), self.read_oversized(stream, max_bytes)).await?
     }
 

@@ -179,6 +179,7 @@ impl<'a> Login<'a> {
                 security::Login::User { name, result }
             }
         };
+
         let may_lack_key = self.wait_for_key(&login).await;
         let concluded = self.conclude(&login, is_oauth)?;
         if concluded.is_err() && may_lack_key {

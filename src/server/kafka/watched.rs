@@ -68,6 +68,7 @@ impl Watched {
     ) -> Vec<Result<WatchedLog, Failure>> {
         let n_partitions = topics.iter().map(|(_, partitions)| partitions.len()).sum();
         self.drop_if_stale(call, n_partitions);
+
         let mut logs = Vec::with_capacity(n_partitions);
         let mut missing = Vec::new();
         for (name, partitions) in topics {
@@ -85,6 +86,7 @@ impl Watched {
                 missing.push((name.clone(), unknown));
             }
         }
+
         let mut found = call.consumed_partitions(&missing, |&(_, index)| index).await.into_iter();
         for (name, unknown) in &missing {
             for (&(position, index), log) in unknown.iter().zip(found.by_ref()) {

@@ -132,6 +132,7 @@ impl Append {
                 None => return Ok(Decision::NeedsRebuild),
             }
         }
+
         self.fitted(rules, now_us).map(Decision::Store)
     }
 

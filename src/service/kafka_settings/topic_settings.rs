@@ -125,6 +125,7 @@ impl TopicSettings {
         let &(name, kind, rule) = found.ok_or("Kafka's topics have no such setting")?;
         let without_text = if matches!(rule, Honoured(Compact, _)) { policy.text() } else { "" };
         let value = new_value(config, kind, own.definition.text(name).unwrap_or(without_text))?;
+
         match rule {
             Honoured(Compact, _) => {
                 *policy = CleanupPolicy::parse(value.as_deref().unwrap_or("delete"))?;
@@ -133,6 +134,7 @@ impl TopicSettings {
             Honoured(key, _) => self.set(key, value.as_deref(), accepted)?,
             _ => {}
         }
+
         if let Some(value) = &value {
             self.objection(rule, value).map_or(Ok(()), Err)?;
             accepted.definition.is_required |= self.needs_text(rule, value);
@@ -142,6 +144,7 @@ impl TopicSettings {
         if is_too_long && !self.has_older_nodes {
             return Err(format!("a value may have at most {MAX_TEXT_BYTES} bytes"));
         }
+
         accepted.definition.texts.insert(name.to_owned(), value.filter(|_| !is_too_long));
         Ok(())
     }

@@ -88,6 +88,7 @@ pub(super) async fn attempt<T: Send + 'static>(
         Attempt::Done(file) => file,
         Attempt::Waiting(arrival) => return Ok(Some(Attempt::Waiting(arrival))),
     };
+
     let opened = Arc::clone(&file);
     let offsets = evicted.offsets.clone();
     // The pack's errors are kept apart, since a node would take them for damage of its own disk.
@@ -101,6 +102,7 @@ pub(super) async fn attempt<T: Send + 'static>(
         }
         Err(error) => error,
     };
+
     let arrival = match file.after_failure(error) {
         // The sweep deletes a pack that a newer one has absorbed, and the writer replaces one that it can't read.
         Err(lost @ (LogError::Corrupt(_) | LogError::BucketUnavailable { .. })) => {

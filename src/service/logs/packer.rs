@@ -300,6 +300,7 @@ impl Packer {
         if is_paused && !*has_met_damage {
             return Ok(());
         }
+
         refresh_status(log, policy, schedule)?;
         let is_broken = log.problem().is_some_and(|it| !matches!(it, ServiceError::DiskFull(_)));
         if !run::may_pack(&*self.table) || is_broken {
@@ -312,12 +313,14 @@ impl Packer {
             *n_ticks_without_counts += 1;
             return Ok(());
         }
+
         let next = log.offsets().end;
         let situation = Situation { next, lacks_space, now: Instant::now() };
         schedule.note_active_size(situation.now);
         let mut lower_limit = |limit: Offset| {
             keep_from.estimate(log, entry, limit.min(compactable_to(log)), self.hold_bytes)
         };
+
         // A size limit includes the evicted records.
         let bucket = policy.size_limit.and(self.table.bucket());
         let manifest = bucket.and_then(|served| served.manifests.loaded());
@@ -333,6 +336,7 @@ impl Packer {
             }
             return Ok(());
         }
+
         if is_paused {
             return Ok(());
         }
@@ -369,6 +373,7 @@ impl Packer {
         if options.compact && is_paused && !run::lacks_space(&*self.table, log) {
             return Ok(false);
         }
+
         let wanted = stable_before.unwrap_or_else(active);
         options.before = wanted;
         let started = Instant::now();
@@ -385,6 +390,7 @@ impl Packer {
         if options.compact && options.before < wanted && !is_allowed {
             return Ok(false);
         }
+
         // Read the log's settings and holds again, because the passes of other logs may have taken a long time since
         // `entry` was read.
         let catalog = self.table.refresh_catalog()?;
@@ -393,9 +399,11 @@ impl Packer {
             return Ok(false);
         }
         options.layout = catalog.pack_layout(current);
+
         let run = PassRun::new(&*self.table, log, current, &self.temporary);
         let mut packed = run.run(&mut options, stable_before, self.hold_bytes)?;
         self.note_pass(entry, None, schedule.lacked_space);
+
         // If the checkpoint covered only some of the wanted segments, the pass counts as stopped, so that it stays due
         // and packs the others later. That happens to a pass that only compresses, since it doesn't wait for a new
         // checkpoint. It also happens to any pass if even the new checkpoint doesn't cover all segments.

@@ -71,6 +71,7 @@ impl ReadPermits {
                     Err(need) => need,
                 };
                 drop(permit);
+
                 match need {
                     Need::Barrier(barrier) => {
                         let confirmed = barrier.await;

@@ -24,6 +24,7 @@ impl Logs {
         if !self.backend.may_store(RestoredLog::feature(&logs)) {
             return Err(LogError::UpgradeNeeded.into());
         }
+
         let limits = self.backend.limits();
         let retention = self.backend.default_retention();
         let of_server = v1::CheckRestoreResponse {
@@ -36,6 +37,7 @@ impl Logs {
             disks: self.backend.restore_disks().await?,
             ..v1::CheckRestoreResponse::default()
         };
+
         self.with_table(move |table| {
             let existing = catalog.check_staging(&RestoredLog::entries(&logs), limits.max_logs)?;
             if !accepts_loss {

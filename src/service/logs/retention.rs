@@ -32,6 +32,7 @@ pub(crate) fn start_retention(
     let mut rollback = RollbackWarning::start(Arc::clone(&table));
     let mut keeper = BaselineKeeper::new(default.max_bytes);
     let summary = Summary::default();
+
     background.start("proglog-retain", TICK, move || {
         // The term is read first, so that the catalog has all changes of earlier terms.
         let term = table.leading_term();
@@ -39,11 +40,13 @@ pub(crate) fn start_retention(
         let Ok(catalog) = table.whole_catalog() else { return };
         let baselines = keeper.refresh(&*table, &catalog, term);
         let noted = table.backlogs().baselines(&catalog);
+
         if let Some(served) = table.bucket() {
             served.removals.note(&catalog);
         }
         space.check(&catalog);
         rollback.check();
+
         let manifest = table.bucket().and_then(|served| served.manifests.loaded());
         let evicting = table.bucket().filter(|served| served.settings.local_age.is_some());
         let compresses = table.does_any_member_compress();
@@ -55,12 +58,14 @@ pub(crate) fn start_retention(
             {
                 seal_for_eviction(served, entry, &*log);
             }
+
             let retention = default.with(&entry.settings);
             let known = previous.remove(&entry.id);
             if retention.keeps_all() && known.is_none() {
                 continue;
             }
             let (mut enforcer, mut size) = known.unwrap_or_default();
+
             // Requests for a log report why it can't be opened.
             if let Ok(log) = table.log(entry) {
                 let name = (!entry.name.is_default()).then_some(entry.name.as_str());
@@ -73,6 +78,7 @@ pub(crate) fn start_retention(
                 let rule_for = |limit| SizeRule::of(&catalog, entry, limit, waiting, compresses);
                 // A follower checks, too, since it reports its own backlog.
                 let for_size = size.keep_from(limited, retention.max_bytes.map(rule_for));
+
                 let start = log.offsets().start.max(entry.deleted_to);
                 if term.is_some() && table.leading_term() == term {
                     enforcer.tick(
@@ -86,10 +92,12 @@ pub(crate) fn start_retention(
                         enforcer.removed_to.since(start);
                 }
             }
+
             if !retention.keeps_all() {
                 enforcers.insert(entry.id, (enforcer, size));
             }
         }
+
         for (topic, n_removed) in removed {
             summary.add(&Actor::default(), Event::records_expired(topic), n_removed);
         }

@@ -74,12 +74,14 @@ pub(crate) async fn search_decoded(
             }
         };
     };
+
     // A pattern's cache grows to megabytes. A clone has its own, so a tailing reader keeps none between steps.
     let filter = Arc::new(RecordFilter::clone(filter));
     let deadline = Instant::now() + MAX_STEP_TIME;
     let mut found = Found::default();
     found.chunk.next = from;
     let mut read_bytes = 0;
+
     loop {
         // Whatever follows a full chunk is read again, so scans start at the chunk's size and double.
         let max_bytes = limits.max_bytes.max(MIN_SCAN_BYTES).max(read_bytes);
@@ -92,8 +94,10 @@ pub(crate) async fn search_decoded(
         };
         read_bytes += max_bytes.max(memory_bytes(&scanned));
         let scanned_to = scanned.next;
+
         let decoder = prepare(decoder, &scanned).await?;
         found = select_apart(found, scanned, Arc::clone(&filter), decoder, limits).await?;
+
         let next = found.chunk.next;
         let is_full = next < scanned_to
             || found.chunk.records.len() >= limits.max_records
@@ -178,6 +182,7 @@ fn select(
     let mut untimed_bytes = 0;
     found.next = scanned.next;
     found.missing.extend(scanned.missing);
+
     for record in scanned.records {
         let is_late = untimed_bytes >= CLOCK_BYTES && Instant::now() >= deadline;
         let n_bytes = record.memory_bytes();
@@ -186,12 +191,14 @@ fn select(
         if decoder.is_some() {
             untimed_bytes = CLOCK_BYTES;
         }
+
         let field = if is_late {
             Some(Vec::new())
         } else {
             matched(&record, filter, decoder, &mut undecoded)
         };
         let Some(field) = field else { continue };
+
         selected_bytes += n_bytes + field.len();
         let is_full =
             found.records.len() >= limits.max_records || selected_bytes > limits.max_bytes;
@@ -201,6 +208,7 @@ fn select(
             undecoded.retain(|offset| *offset < record.offset);
             break;
         }
+
         if !field.is_empty() {
             decoded.insert(record.offset, field);
         }

@@ -50,6 +50,7 @@ fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetSt
     let Ok(catalog) = table.refresh_catalog() else {
         return LogSetStats { n_open, is_catalog_damaged: true, ..LogSetStats::default() };
     };
+
     let mut cursors = Vec::new();
     for entry in catalog.logs().filter(|entry| entry.cursors().next().is_some()) {
         let Ok(next) = table.log(entry).map(|log| log.offsets().end) else { continue };
@@ -64,6 +65,7 @@ fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetSt
         offset: cursor.offset.0,
         lag_records,
     }));
+
     let accepts_appends = table.accepts_appends();
     let of_log = |entry: &LogEntry| {
         let log = table.log(entry).ok();
@@ -76,6 +78,7 @@ fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetSt
     };
     let named = catalog.logs().filter(|entry| !entry.name.is_default());
     let logs = named.take(MAX_LABELLED).map(of_log).collect();
+
     let restores = staged_sizes(table, &catalog).into_iter().take(MAX_LABELLED);
     LogSetStats {
         restores: restores.map(|(topic, n_bytes)| (topic.to_string(), n_bytes)).collect(),

@@ -27,9 +27,11 @@ impl Logs {
     ) -> Result<(Vec<TopicSummary>, Option<LogName>), ServiceError> {
         let limit = limit.unwrap_or(MAX_PAGE_TOPICS).min(MAX_PAGE_TOPICS) as usize;
         let catalog = self.backend.read_barrier().await?;
+
         self.query_table(move |table| {
             let mut names = catalog.topic_names();
             names.extend(catalog.staged_logs().map(|log| log.name.topic_name()));
+
             let mut topics = Vec::<TopicSummary>::new();
             let mut n_logs = 0;
             for name in

@@ -70,6 +70,7 @@ impl LocalLogSet {
                 tracing::warn!(%error, "can't abort the open transactions of a backup yet")
             }
         }
+
         let storage = Arc::new(Storage::start(&config.queue)?);
         let sync = log_config.sync;
         let LocalLogSetConfig { retention, packing, hold_bytes, .. } = config;
@@ -78,6 +79,7 @@ impl LocalLogSet {
         let owner = Some(Arc::clone(&directory) as _);
         let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
+
         start_retention(Arc::clone(&slots) as _, retention, &storage.background)?;
         let temporary = storage.temporary.clone();
         start_packer(Arc::clone(&slots) as _, packing, hold_bytes, temporary, &storage.background)?;
@@ -89,6 +91,7 @@ impl LocalLogSet {
         storage
             .background
             .start("proglog-stores", STORE_INTERVAL, move || checked.check_stores())?;
+
         let set = LocalLogSet { direct: Arc::new(Direct::new(slots, storage)) };
         if let Some(metrics) = metrics {
             export_logs(&set.direct.slots, set.direct.coordinator(), metrics);

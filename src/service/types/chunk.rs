@@ -50,6 +50,7 @@ pub struct Missing {
 pub(crate) fn read(mut scan: Scan, limits: &ScanLimits) -> Result<Chunk, LogError> {
     let mut builder = ChunkBuilder::new(limits);
     scan.limit_skipping((limits.max_bytes as u64).clamp(MIN_SKIPPED_BYTES, MAX_SKIPPED_BYTES));
+
     while builder.has_capacity() && limits.end.is_none_or(|end| scan.position() < end) {
         let is_in_range = |record: &RecordRef<'_>| limits.end.is_none_or(|end| record.offset < end);
         match scan.next_record() {
@@ -81,6 +82,7 @@ pub(crate) fn read(mut scan: Scan, limits: &ScanLimits) -> Result<Chunk, LogErro
             Some(Err(error)) => return Err(error),
         }
     }
+
     Ok(builder.finish(&mut scan))
 }
 

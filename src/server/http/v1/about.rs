@@ -125,10 +125,12 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
     if !unconfirmed {
         log.latest_info().await?;
     }
+
     let details = log.details().await?;
     let (info, end) = log.info_and_end();
     let LogSummary { settings, waiting_retention, saved_bytes, n_removed, .. } =
         settings_and_savings(&context, log.id).await?;
+
     let about = About {
         name: context.name().to_string(),
         log_id: log.id.to_string(),

@@ -99,6 +99,7 @@ pub(super) fn append(
                 return Err(app.bodies.reject(body, problem).await);
             }
         };
+
         let AppendOptions { expected_offset, producer, format } = options;
         let fail = format.failure();
         let (mut records, _memory) =
@@ -106,6 +107,7 @@ pub(super) fn append(
         let max_record_bytes = log.info().max_record_bytes;
         let checked = check_records(&mut records, max_record_bytes, app.timestamps.of(&log))
             .map_err(|invalid| fail(Problem::of_record(invalid, records.len())));
+
         let append = Append::new(Records::Separate(Batch { records, expected_offset }), producer);
         let submitted = app.logs.submit(context.name(), &log, append, checked).await;
         let Queued { pending, n_expired } = submitted.map_err(|error| match error {

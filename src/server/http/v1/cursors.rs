@@ -106,11 +106,13 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
         let reason = "a new cursor needs an offset".to_owned();
         return Err(RequestError::Malformed { reason, expected: SET_BODY }.into());
     }
+
     let logs = context.app.logs.set()?;
     require_group(&context, &name).await?;
     if hold == Some(false) {
         require_for_holds(&context, vec![(context.name(), &*name)]).await?;
     }
+
     let is_foreign = !context.caller.may_see_group(&name);
     let keeps_offset = offset.is_none() && expected == Expected::Any;
     let mut n_retries = if keeps_offset { Cursor::MAX_RETRIES } else { 0 };
@@ -125,6 +127,7 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
                 (offset, Expected::At(offset))
             }
         };
+
         let update = CursorUpdate {
             name: name.clone(),
             offset,

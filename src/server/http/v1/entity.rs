@@ -80,11 +80,13 @@ impl Entity {
         if method != Method::GET || !has_parts || !is_current {
             return Ok(None);
         }
+
         let range = headers.get(RANGE).and_then(|range| range.to_str().ok());
         let range = range.and_then(|range| http_range_header::parse_range_header(range).ok());
         let Some(ranges) = range else { return Ok(None) };
         let length = self.bytes.len() as u64;
         let [SyntacticallyCorrectRange { start, end }] = ranges.ranges[..] else { return Ok(None) };
+
         let first = match start {
             StartPosition::Index(first) => first,
             StartPosition::FromLast(n_bytes) => length.saturating_sub(n_bytes),

@@ -66,6 +66,7 @@ pub(super) async fn respond(context: Context, query: ListQuery) -> Result<Respon
         ) => (COMMENT, EventSource::NotYet(context, query)),
         Err(error) => return Err(error.into()),
     };
+
     let rest = follow(source, peer, app.shutdown.clone(), on_shutdown, KEEP_ALIVE);
     let events = stream::once(async { Ok(first) }).chain(rest);
     let mut response = response(EVENTS, Body::from_stream(events));

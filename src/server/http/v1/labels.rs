@@ -28,6 +28,7 @@ impl Labels {
             if producer::is_header(name.as_str()) {
                 continue;
             }
+
             let bad = |reason: &str| {
                 Err(RequestError::BadHeader { name: name.to_string(), reason: reason.to_owned() })
             };
@@ -38,6 +39,7 @@ impl Labels {
                 labels.key = Some(Bytes::copy_from_slice(value.as_bytes()));
                 continue;
             }
+
             match name.as_str().strip_prefix(HEADER) {
                 Some("") => return bad("the record's header has no name"),
                 Some(name) => labels

@@ -82,18 +82,21 @@ impl ListQuery {
             let reason = "an event stream waits by itself".to_owned();
             return Err(RequestError::BadParameter { name: "wait", reason });
         }
+
         let resumed = if is_event_stream { resume_point(request.headers())? } else { None };
         let previous = match (resumed, query.get("previous", Tag::parse)?) {
             (Some((at, tag)), _) => tag.map(|tag| (Offset(at.0 - 1), tag)),
             (None, Some(tag)) => Some((offset_before(offset)?, tag)),
             (None, None) => None,
         };
+
         let filter = filter(&query)?.map(Arc::new);
         let limit = query.get("limit", positive)?;
         if resumed.is_some() && filter.is_some() && limit.is_some() {
             let reason = "can't count the matches before Last-Event-ID: leave it out".to_owned();
             return Err(RequestError::BadParameter { name: "limit", reason });
         }
+
         Ok(ListQuery {
             filter,
             decoder: decoder(context, &query)?,

@@ -55,6 +55,7 @@ async fn read(
     let may_be_slow = limits.filter.is_some() || limits.decoder.is_some();
     let deadline = may_be_slow.then(|| Instant::now() + MAX_SEARCH_TIME);
     let has_tags = limits.has_tags;
+
     let mut reader = RangeReader::new(log, limits);
     let mut page = START.to_vec();
     let mut missing: Vec<Missing> = Vec::new();
@@ -73,6 +74,7 @@ async fn read(
             break reader.at();
         }
     };
+
     let empty_to = (page.len() == START.len() && missing.is_empty()).then_some(next);
     page.extend_from_slice(b"],");
     write_all_missing(&missing, &mut page)?;

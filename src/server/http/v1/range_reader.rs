@@ -160,6 +160,7 @@ impl RangeReader {
         {
             self.left.end = Some(self.log.offset_at_time(time_us).await?);
         }
+
         if self.is_done() {
             return Ok(None);
         }
@@ -167,6 +168,7 @@ impl RangeReader {
             let chunk = Chunk { next: self.left.from, ..Chunk::default() };
             return Ok(Some(Found { chunk, ..Found::default() }));
         }
+
         let scan_limits = ScanLimits {
             end: self.left.end,
             max_records: self.left.max_records.min(CHUNK_RECORDS) as usize,
@@ -178,6 +180,7 @@ impl RangeReader {
         let mut found =
             search_decoded(&self.log, *from, scan_limits, filter.as_ref(), decoder.as_ref())
                 .await?;
+
         self.left.max_steps -= usize::from(self.left.filter.is_some());
         if self.left.client.as_ref().is_some_and(SearchClient::has_gone) {
             self.left.max_steps = 0;

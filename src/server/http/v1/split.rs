@@ -53,6 +53,7 @@ fn objects(body: &Bytes) -> Result<Vec<Bytes>, RequestError> {
     let mut objects = Vec::new();
     let mut list = ListPosition::Outside;
     let mut at = 0;
+
     loop {
         at += body[at..].iter().take_while(|byte| is_space(**byte)).count();
         let Some(&byte) = body.get(at) else { break };
@@ -61,6 +62,7 @@ fn objects(body: &Bytes) -> Result<Vec<Bytes>, RequestError> {
             at += 1;
             continue;
         }
+
         if at == utf8_bytes {
             return Err(not_utf8(at, objects.len()));
         }
@@ -73,10 +75,12 @@ fn objects(body: &Bytes) -> Result<Vec<Bytes>, RequestError> {
         if at + length > utf8_bytes {
             return Err(not_utf8(utf8_bytes, objects.len()));
         }
+
         push(&mut objects, body.slice(at..at + length))?;
         list = list.after_an_object();
         at += length;
     }
+
     if list == ListPosition::Outside {
         return Ok(objects);
     }

@@ -187,18 +187,21 @@ async fn split(
         Router::new(context.name(), logs.len(), options.partitioner.unwrap_or_default())?;
     // A retry has to send its records without a key where the first attempt has sent them.
     router.batch_number = options.producer.map_or(router.batch_number, |key| key.hash_of_id());
+
     for record in &mut records {
         options.choice.inspect(|choice| choice.apply_to(record));
         if options.forgets_times {
             record.record.forget_times();
         }
     }
+
     let mut warning = None;
     if options.partitioner.is_none() && records.iter().any(TopicRecord::is_placed_by_key) {
         // The budget limits how many reads run at a time, and so the memory of the records that they hold.
         warning =
             app.response_budget.read(None, || check_keys(app, &logs, &router), |_| 0).await?.0;
     }
+
     let n_records = records.len();
     let mut parts = BTreeMap::new();
     for (mut record, number) in records.into_iter().zip(1..) {
@@ -209,6 +212,7 @@ async fn split(
             Entry::Occupied(part) => part.into_mut(),
             Entry::Vacant(place) => place.insert(Part::new(app, logs[partition as usize]).await?),
         };
+
         let checked = if part.entry.settings.compact && record.record.key.is_none() {
             Err(ServiceError::from(LogError::KeyRequired { record: number }).into())
         } else {
@@ -221,6 +225,7 @@ async fn split(
         }
         part.records.push(record.record);
     }
+
     if parts.is_empty() {
         return Err(ServiceError::EmptyBatch.into());
     }
@@ -281,6 +286,7 @@ async fn submit(
     let mut n_expired = 0;
     let mut in_flight = Vec::new();
     let mut failed = Vec::new();
+
     // Invalid parts come first: each rejects the whole request, unless an earlier attempt has stored it.
     let mut parts = Vec::from_iter(placed.parts);
     parts.sort_by_key(|(_, part)| part.rejection.as_ref().map_or(u64::MAX, |(number, _)| *number));
@@ -302,6 +308,7 @@ async fn submit(
             }
         }
     }
+
     let mut partitions = Vec::new();
     for (partition, pending) in in_flight {
         match pending.receipt().await {
@@ -310,6 +317,7 @@ async fn submit(
         }
     }
     partitions.sort_by_key(|appended| appended.partition);
+
     // The status has to be that of an unknown outcome if there is any, so those come first.
     failed.sort_by_key(|(partition, error)| (!may_have_stored(error), *partition));
     let unknown =
@@ -317,6 +325,7 @@ async fn submit(
     if let Some((partition, error)) = failed.into_iter().next() {
         return Err(Problem::of_partition(error, partition, &partitions, unknown));
     }
+
     let records = partitions.iter().map(|partition| partition.records).sum();
     let expired = (n_expired > 0).then(|| EXPIRED.to_owned());
     let warning = expired

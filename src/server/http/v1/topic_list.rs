@@ -97,6 +97,7 @@ pub(super) async fn read_topic(context: Context, request: Request) -> Result<Res
     let filter = filter(&query)?;
     let decoder = decoder(&context, &query)?;
     let filter_memory = context.app.filter_budget.reserve(filter.as_ref())?;
+
     let budget = context.app.response_budget.clone();
     // Finding the range may read records, so it waits for its turn like any other read.
     let find = || topic_range::find(&context, spec, resume.as_ref());
@@ -114,10 +115,12 @@ pub(super) async fn read_topic(context: Context, request: Request) -> Result<Res
         has_started: false,
         n_undecoded: 0,
     };
+
     if is_page {
         let (text, _) = read(&reader, &budget, page::MAX_JSON_BYTES, write_page).await?;
         return Ok(response(JSON, Body::from(text)));
     }
+
     let media_type = lines_type(request.headers());
     let (first, reader) = read(&reader, &budget, CHUNK_BYTES, write_lines).await?;
     if reader.is_done() {

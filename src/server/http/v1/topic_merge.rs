@@ -195,6 +195,7 @@ impl Merge {
         let Partition { log, unread, next_time_us, .. } = &mut partitions[index];
         *next_time_us = None;
         let buffer = &mut self.buffers[index];
+
         while buffer.records.is_empty() && !unread.is_empty() {
             let limits = ScanLimits {
                 end: Some(unread.end),
@@ -212,6 +213,7 @@ impl Merge {
                 let message = format!("a scan at offset {} doesn't move on", unread.start);
                 return Err(ServiceError::Internal { message });
             }
+
             unread.start = chunk.next.min(unread.end);
             self.held_bytes -= buffer.n_bytes;
             buffer.n_bytes = n_bytes;
@@ -221,6 +223,7 @@ impl Merge {
             *n_undecoded += undecoded.len();
             buffer.undecoded = undecoded;
             buffer.missing.extend(chunk.missing);
+
             if buffer.records.is_empty() && filter.is_some() {
                 *max_empty_steps = max_empty_steps.saturating_sub(1);
                 if *max_empty_steps == 0 || Instant::now() >= self.deadline {
@@ -245,6 +248,7 @@ impl Merge {
             reader.max_bytes = 0;
             return Ok(false);
         }
+
         let before = lines.len();
         json_record::write_of_partition(&record.borrowed(), reader.partitions[index].number, lines)
             .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
@@ -253,11 +257,13 @@ impl Merge {
             lines.truncate(before);
             return Ok(false);
         }
+
         reader.has_started = true;
         reader.partitions[index].n_taken += 1;
         reader.max_records -= 1;
         reader.max_bytes = reader.max_bytes.saturating_sub(record.content_bytes());
         self.buffers[index].records.pop_front();
+
         let may_be_slow = reader.filter.is_some() || reader.decoder.is_some();
         let is_late = may_be_slow && Instant::now() >= self.deadline;
         Ok(reader.max_records > 0 && reader.max_bytes > 0 && !is_late)

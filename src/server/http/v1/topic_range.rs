@@ -68,12 +68,14 @@ pub(super) async fn find(
             LogError::from(CatalogError::LogReplaced { name: context.name().to_string() }).into()
         );
     }
+
     let now_us = now_us();
     let mut partitions = Vec::new();
     for entry in entries {
         let log = logs.get(&entry.name, Some(entry.id)).await?;
         let number = entry.name.partition_number();
         let LogInfo { lowest, next, .. } = log.info();
+
         let at = async |time: TimePoint| {
             log.offset_at_time(time.to_micros(now_us)).await.map(|it| it.min(next))
         };
@@ -88,6 +90,7 @@ pub(super) async fn find(
             OffsetSpec::Times { to: Some(time), .. } => at(time).await?.max(start),
             _ => next,
         };
+
         partitions.push(Partition {
             number,
             log,
@@ -96,6 +99,7 @@ pub(super) async fn find(
             n_taken: 0,
         });
     }
+
     if let (OffsetSpec::Newest(n_records), None) = (spec, resume) {
         keep_newest(&mut partitions, n_records).await?;
     }

@@ -31,6 +31,7 @@ pub(super) async fn describe(
     // Ids are compared as text. If they were parsed, a request could name one broker as `1`, `01`, `001` and so on, and
     // get all settings each time.
     let brokers = Vec::from_iter(nodes.ids.iter().map(i32::to_string));
+
     let of_topic = |name: &str| {
         let catalog = catalog.as_ref().map_err(Failure::clone)?;
         let topic = call.visible_topic(name)?;
@@ -40,6 +41,7 @@ pub(super) async fn describe(
         let log = catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
         Ok(table.of_log(log))
     };
+
     let resources = resources.into_iter().map(|it| ((it.kind, it.name), it.configs));
     out.throttle(0).array(BTreeMap::from_iter(resources), |out, ((kind, name), wanted)| {
         let configs = match kind {
@@ -49,6 +51,7 @@ pub(super) async fn describe(
             BROKER => Err(code::INVALID_REQUEST.because("no broker has this id")),
             _ => Err(code::INVALID_REQUEST.because("only topics and brokers have settings")),
         };
+
         write_result(out, (kind, &name), &configs);
         let mut configs = configs.unwrap_or_default();
         configs.retain(|config| wanted.is_empty() || wanted.iter().any(|it| it == config.name));
@@ -101,6 +104,7 @@ pub(super) async fn alter(
     let keyed = resources.iter().map(|it| ((it.kind, &*it.name), &it.configs));
     let repeated = repeated(keyed.clone().map(|(key, _)| key));
     let resources = BTreeMap::from_iter(keyed);
+
     out.throttle(0).count(resources.len());
     for (key @ (kind, name), configs) in resources {
         let altered = async {
@@ -112,12 +116,14 @@ pub(super) async fn alter(
                               all others are command-line flags of the server";
                 return Err(code::INVALID_REQUEST.because(reason));
             }
+
             let topic = call.existing_topic(name, Action::Admin)?;
             let own = first_log(call, &topic).await?;
             let accepted = match is_incremental {
                 true => table.accept(configs, Some(&own))?,
                 false => table.accept_over_defaults(configs, &own.definition)?,
             };
+
             let settings = accepted.settings;
             let action = TopicAction::Configure { n_partitions: None, settings };
             let definition = accepted.definition.clone();
@@ -135,6 +141,7 @@ pub(super) async fn alter(
             }
             Ok(())
         };
+
         let altered = altered.await;
         write_result(out, key, &altered).end();
     }

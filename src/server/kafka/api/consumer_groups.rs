@@ -39,11 +39,13 @@ pub(super) async fn heartbeat(
     }
     let id = request.member.id.clone();
     let has_joined = request.epoch > 0;
+
     let reply = send(call, group, request).await;
     let is_unknown = reply.as_ref().is_err_and(|failure| failure.code == code::UNKNOWN_MEMBER_ID);
     if is_unknown || reply.is_ok() {
         call.broker.groups.note_heartbeat(group, &id, has_joined && is_unknown);
     }
+
     out.throttle(0).outcome(Resource::Group(group), &reply).message(&reply);
     let Ok(Reply::Progress(Progress { epoch, assignment, has_target, missed_topic })) = reply
     else {
@@ -58,6 +60,7 @@ pub(super) async fn heartbeat(
             "a member doesn't read its partitions of a topic that its pattern matches: restart that member"
         );
     }
+
     let interval = if has_target { IDLE_INTERVAL } else { BUSY_INTERVAL };
     let interval = interval.min(call.broker.group_session_timeout / 3);
     out.string(&id).i32(epoch).i32(interval.as_millis() as i32);
@@ -75,11 +78,13 @@ async fn send(call: &Call<'_>, group: &str, request: ConsumerHeartbeat) -> Resul
     check(call, &request)?;
     call.check_group(group)?;
     let ConsumerHeartbeat { member, epoch, rebalance_timeout_ms, .. } = request;
+
     let due =
         |group: &mut AnyGroup<_>| group.as_consumer()?.due_pattern(&member.id, Instant::now());
     let due = call.broker.groups.with(group, due).await?;
     // A member that joins again has only the subscription that it sends.
     let pattern = if epoch > 0 { request.pattern.or(due) } else { request.pattern };
+
     let session_timeout = call.broker.group_session_timeout;
     let mut heartbeat = Heartbeat {
         id: member.id,
@@ -94,6 +99,7 @@ async fn send(call: &Call<'_>, group: &str, request: ConsumerHeartbeat) -> Resul
         }),
         ..Heartbeat::default()
     };
+
     // A member may always leave, whatever its subscription is.
     if epoch >= 0 {
         heartbeat.named = request.topics.map(|names| permitted(call, names)).transpose()?;
@@ -102,6 +108,7 @@ async fn send(call: &Call<'_>, group: &str, request: ConsumerHeartbeat) -> Resul
             heartbeat.matched = Some((pattern, topics));
         }
     }
+
     let catalog = call.set.backend.cached_catalog().ok_or(code::COORDINATOR_NOT_AVAILABLE)?;
     let send = |group: &mut AnyGroup<_>, room, waiter| {
         group.consumer_heartbeat(heartbeat, &*catalog, room, waiter, Instant::now())
@@ -123,6 +130,7 @@ fn check(call: &Call<'_>, request: &ConsumerHeartbeat) -> Result<(), Failure> {
     if request.assignor.as_deref().is_some_and(|name| ![UNIFORM, RANGE].contains(&name)) {
         return Err(code::UNSUPPORTED_ASSIGNOR.into());
     }
+
     let problem = if request.member.id.is_empty() || request.member.instance.as_deref() == Some("")
     {
         "neither the member id nor the instance id may be empty"
@@ -178,6 +186,7 @@ pub(super) async fn describe(
             // This error makes clients describe a classic or empty group with DescribeGroups.
             found.await.ok_or_else(|| code::GROUP_ID_NOT_FOUND.unlogged())
         };
+
         let described = described.await.map(|group| visible_part(call, group));
         out.outcome(Resource::Group(&name), &described).message(&described).string(&name);
         match described {

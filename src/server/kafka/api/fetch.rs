@@ -89,6 +89,7 @@ async fn long_poll(
     let mut node = call.set.backend.watch_state();
     let field_bytes = bytes_of_fields(topics);
     let batch_bytes = room_for_batches(request, field_bytes);
+
     let topics = &*with_names(call, topics);
     let partitions = partitions_in_turn(call, topics, watched).await;
     let read = || async {
@@ -97,6 +98,7 @@ async fn long_poll(
     };
     let memory_bytes = |attempt: &Attempt| attempt.memory_bytes + field_bytes;
     let mut may_wait = true;
+
     loop {
         let (attempt, memory) = tokio::select! {
             biased;
@@ -104,6 +106,7 @@ async fn long_poll(
             // An attempt may be waiting for other nodes. The next one tells the client if this node no longer leads.
             _ = node.changed() => continue,
         };
+
         let is_due = attempt.is_enough() || !may_wait;
         let Attempt { n_bytes, awaited, downloads, mut found, compressions, .. } = attempt;
         if is_due {
@@ -113,6 +116,7 @@ async fn long_poll(
             watched.order.note_response(partitions.len(), &attempt.served, &attempt.passed_over);
             return Some((in_order_of_request(&partitions, found), memory));
         }
+
         // Records aren't kept during the wait, because other fetches may need their memory.
         let unchanged = (n_bytes == 0).then_some(found);
         drop((compressions, memory));
@@ -124,6 +128,7 @@ async fn long_poll(
             _ = node.changed() => Ok(Ok(())),
             Some(()) = downloads.next() => Ok(Ok(())),
         };
+
         if let (Err(_), Some(found)) = (&waited, unchanged) {
             return Some((in_order_of_request(&partitions, found), ResponseReservation::default()));
         }
@@ -237,6 +242,7 @@ fn write_response(
             named.push((name, partitions));
         }
     }
+
     if is_full {
         out.bytes.reserve(bytes_of_fields(topics));
     }

@@ -102,12 +102,14 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
     let admits = |wanted: &[String], value: &str| {
         wanted.is_empty() || wanted.iter().any(|it| it.trim().eq_ignore_ascii_case(value))
     };
+
     let listed = async {
         let mut groups = match call.broker.groups.list().await {
             // Clients ask every node and merge the lists, so a node that isn't the coordinator returns an empty one.
             Err(failure) if failure.code == code::NOT_COORDINATOR => return Ok(BTreeMap::new()),
             groups => groups?,
         };
+
         let catalog = call.catalog().await.map_err(of_coordinator)?;
         let open = catalog.open_transactions().filter_map(|(_, state)| state.open.as_ref());
         let pending = open.flat_map(|open| open.cursors.keys().map(|(group, _)| group.as_str()));
@@ -119,6 +121,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
                 group_type: GroupProtocol::Classic.name(),
             });
         }
+
         // A filter may be long, so it is evaluated once for each state and type, and not for each group.
         let mut kinds = BTreeSet::from_iter(groups.values().map(|it| (it.state, it.group_type)));
         kinds.retain(|(state, kind)| admits(&filter.states, state) && admits(&filter.types, kind));
@@ -128,6 +131,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
         Ok::<_, Failure>(groups)
     };
     let listed = listed.await;
+
     out.throttle(1).outcome("all groups", &listed);
     out.array(
         listed.unwrap_or_default(),

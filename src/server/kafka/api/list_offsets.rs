@@ -50,6 +50,7 @@ pub(super) async fn list(call: &Call<'_>, request: ListOffsets, out: &mut Writer
             partitions.map(|_| Err(failure.clone())).collect()
         }
     };
+
     let partitions =
         topics.iter().flat_map(|(name, partitions)| partitions.iter().map(move |it| (name, *it)));
     let searches = Vec::from_iter(partitions.zip(logs).map(|((name, (index, timestamp)), log)| {
@@ -59,6 +60,7 @@ pub(super) async fn list(call: &Call<'_>, request: ListOffsets, out: &mut Writer
     }));
     let mut results =
         stream::iter(searches).buffered(N_SEARCHES).collect::<Vec<_>>().await.into_iter();
+
     out.throttle(2).count(topics.len());
     for (name, partitions) in &topics {
         out.string(name).count(partitions.len());
@@ -182,6 +184,7 @@ async fn fold(
     let time_and_offset = |record: &Record| {
         (FetchedRecord::of(&record.borrowed()).timestamp(), record.offset.0.cast_signed())
     };
+
     let mut from = range.start;
     let mut result = NOT_FOUND;
     while from < range.end {

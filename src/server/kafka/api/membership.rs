@@ -61,6 +61,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
         }
         Err(failure) => Err(failure),
     };
+
     out.throttle(2).outcome(Resource::Group(group), &reply);
     let has_id =
         reply.as_ref().err().is_none_or(|failure| failure.code == code::MEMBER_ID_REQUIRED);
@@ -69,6 +70,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
         _ => Joined { generation: -1, ..Joined::default() },
     };
     let has_joined = joined.generation >= 0;
+
     out.i32(joined.generation)
         .since(7, |out| out.nullable_string(has_joined.then_some(&protocol_type)));
     out.nullable_string((has_joined || out.version < 7).then_some(&joined.protocol));
@@ -177,9 +179,11 @@ pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], ou
         call.broker.groups.change(group, leave_all).await
     };
     let left = left.await;
+
     // The response waits until the group is stored. Otherwise a reset of its offsets right after the response could
     // still find the last member in the catalog. An error is ignored, because the members have left either way.
     drop(stored.await);
+
     let group = Resource::Group(group);
     if out.throttle(1).version < 3 {
         out.outcome(group, &left.and_then(|each| each.into_iter().collect::<Result<(), _>>()));

@@ -59,6 +59,7 @@ pub(super) async fn describe(
             visible.filter_map(|name| Described::of(&catalog, name)).collect()
         }
     };
+
     let mut nodes = Nodes::of(call);
     // A single response without a node makes librdkafka drop its connection to it. But it keeps that node as a group's
     // coordinator, and then waits for it for good: https://github.com/confluentinc/librdkafka/issues/5511
@@ -68,8 +69,10 @@ pub(super) async fn describe(
     let leader = nodes.leader.unwrap_or(-1);
     let partition_error =
         if nodes.leader.is_some() { code::NONE } else { code::LEADER_NOT_AVAILABLE };
+
     nodes.write_all(out.throttle(3), 1);
     out.since(2, |out| out.string(&nodes.cluster_id)).since(1, |controller| controller.i32(leader));
+
     out.array(described, |out, Described { name, id, n_partitions, n_replicas }| {
         let replicas = nodes.replicas(n_replicas);
         let (in_sync, offline): (Vec<i32>, Vec<i32>) =
@@ -95,6 +98,7 @@ pub(super) async fn describe(
             })
         })
     });
+
     if (8..=10).contains(&out.version) {
         out.i32(if listed.of_cluster { operations::of_cluster(call) } else { NO_OPERATIONS });
     }
@@ -119,6 +123,7 @@ async fn describe_named(
         };
         results.push((topic, found));
     }
+
     let has_created = results.iter().any(|(_, found)| matches!(found, Ok(Found::Created(_))));
     let after = if has_created { call.set.backend.read_barrier().await.ok() } else { None };
     let describe = |(TopicRef { name, id }, found): (_, Result<Found, Failure>)| {

@@ -49,6 +49,7 @@ impl Nodes {
                 available_voters: [STANDALONE_ID].into(),
             };
         };
+
         let mut nodes = Nodes { cluster_id: format!("{cluster_id:016x}"), ..Nodes::default() };
         for broker in brokers {
             // The id is a hash of the node's name, which stays the same when the node is restarted, moved or replaced.
@@ -64,6 +65,7 @@ impl Nodes {
                 nodes.addresses.insert(id, address);
                 nodes.leader = nodes.leader.or(broker.is_leader.then_some(id));
             }
+
             nodes.ids.insert(id);
             nodes.has_older_member |= (1..Release::V0_1_7.protocol()).contains(&broker.protocol);
             nodes.voters.extend(broker.is_voter.then_some(id));

@@ -106,6 +106,7 @@ async fn change_for(
                 let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
                 let commit = &resolve_earliest(call, log, commit).await?;
                 let update = update_for(group, commit)?;
+
                 let keeps_hold = update.is_none() && log.is_held_by(group);
                 let changes_nothing = is_redundant(call, log.cursor(group), &update)
                     && !catalog.has_pending_cursor(group, &log.name);
@@ -113,6 +114,7 @@ async fn change_for(
                     updates.remove(&log.id);
                     return Ok(());
                 }
+
                 if let Some(update) = &update {
                     call.set
                         .backend
@@ -195,6 +197,7 @@ fn fetch_group(
     // From version 2 on, a failure of the group is reported once, without partitions.
     let asked = asked.filter(|_| allowed.is_ok() || out.version < 2);
     let group_resource = Resource::Group(group);
+
     out.array(merged(asked.unwrap_or_default()), |out, (name, indexes)| {
         let topic = allowed.clone().and_then(|()| {
             match call.topic(&name, Action::Consume) {
@@ -215,6 +218,7 @@ fn fetch_group(
             out.outcome(format_args!("{group_resource}, {}", Resource::Topic(&name)), &found)
         })
     });
+
     out.since(2, |out| out.outcome(group_resource, &allowed));
 }
 
@@ -304,6 +308,7 @@ async fn deletions(
         false if stored.protocol_type != CONSUMER => return Err(code::NON_EMPTY_GROUP.into()),
         _ => {}
     }
+
     let consumed = stored.topics();
     let mut deletions = BTreeMap::new();
     for (name, indexes) in topics {

@@ -37,6 +37,7 @@ pub(super) async fn create(
     let has_created = !validate_only && results.iter().any(|(_, result)| result.is_ok());
     // The topics exist now, so a failure here only leaves their ids out.
     let catalog = if has_created { call.set.backend.read_barrier().await.ok() } else { None };
+
     let nodes = Nodes::of(call);
     let table = nodes.topic_settings(call);
     out.throttle(2).array(results, |out, (name, result)| {

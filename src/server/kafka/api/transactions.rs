@@ -106,6 +106,7 @@ pub(super) async fn add_partitions(
         if catalog.has_timed_out(&claim.id, producer) {
             return Err(code::UNKNOWN_PRODUCER_ID.because(fencing::TIMED_OUT));
         }
+
         let mut logs = BTreeSet::new();
         for (name, indexes) in topics {
             let topic = call.existing_topic(name, Action::Produce);
@@ -118,9 +119,11 @@ pub(super) async fn add_partitions(
         if checked.iter().any(Result::is_err) {
             return Err(code::OPERATION_NOT_ATTEMPTED.into());
         }
+
         lock.join(producer, Vec::from_iter(logs)).await.map_err(of_transaction)
     };
     let added = in_version(added.await, out.version >= FENCED_SINCE);
+
     let mut checked = checked.into_iter();
     out.throttle(0).array(topics, |out, (name, indexes)| {
         out.string(name).array(indexes, |out, index| match checked.next() {

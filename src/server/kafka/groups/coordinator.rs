@@ -180,6 +180,7 @@ impl Coordinator {
         if self.state().term == Some(term) {
             return Ok(term);
         }
+
         let catalog = set.backend.read_barrier().await.map_err(of_coordinator)?;
         let mut state = self.state();
         if set.backend.leading_term() != Some(term) {

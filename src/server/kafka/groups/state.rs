@@ -164,6 +164,7 @@ impl<T> Group<T> {
         } = joiner;
         let replaced =
             metadata.instance.as_deref().filter(|_| is_new).and_then(|it| self.id_of(it)).cloned();
+
         let known = MemberId { id: id.clone(), instance: metadata.instance.clone() };
         let checked = if is_new || self.pending_members.contains_key(&id) {
             Ok(())
@@ -180,6 +181,7 @@ impl<T> Group<T> {
             self.pending_members.insert(id, now + metadata.session_timeout);
             return self.replies.push((request, Reply::Rejected(code::MEMBER_ID_REQUIRED)));
         }
+
         self.pending_members.remove(&id);
         self.protocol_type = protocol_type;
         let old = self.remove(
@@ -189,6 +191,7 @@ impl<T> Group<T> {
                 None => code::REBALANCE_IN_PROGRESS,
             },
         );
+
         let keeps_generation = old.as_ref().is_some_and(|old| match self.phase {
             Phase::Stable if replaced.is_some() => metadata.subscription(&self.protocol).is_some(),
             // When the leader joins again, it wants the partitions to be reassigned, so that starts a rebalance.
@@ -200,6 +203,7 @@ impl<T> Group<T> {
         });
         let assignment = old.map(|old| old.assignment).unwrap_or_default();
         self.members.insert(id.clone(), Member { assignment, ..Member::new(metadata, now) });
+
         // A restarted member may prefer another assignor, which takes effect only in a rebalance.
         if keeps_generation && (replaced.is_none() || self.elect_protocol() == self.protocol) {
             // If a restarted static leader doesn't know `skips_assignment`, the reply names its old id as the leader,
@@ -216,6 +220,7 @@ impl<T> Group<T> {
             }
             return self.replies.push((request, Reply::Joined(joined)));
         }
+
         self.rebalance(now);
         self.members.entry(id).and_modify(|member| member.waiting = Some(request));
         self.finish_joining(now);

@@ -88,10 +88,12 @@ impl Cut {
         let early = logs
             .with_table(move |table| pressure::prepare_early_packs(table, early, evicts))
             .await?;
+
         let n_truncations = served.n_truncations();
         let n_removals = served.removals.count(logs.backend.cached_catalog());
         let (stable, catalog) = logs.cut(|_| true).await?;
         let time_us = now_us();
+
         let listed = Arc::clone(&catalog);
         let known = served.manifests.loaded().unwrap_or_default();
         let noted = logs.with_table(move |table| {
@@ -99,6 +101,7 @@ impl Cut {
             let noted = Vec::from_iter(listed.logs().map(|entry| CutLog::of(table, entry)));
             Ok(Vec::from_iter(noted.into_iter().map(|log| log?.with_outcomes(table, &known))))
         });
+
         let mut cut = Cut {
             catalog: catalog.for_backup(),
             time_us,
@@ -113,6 +116,7 @@ impl Cut {
             is_abandoned: false,
             is_finished: false,
         };
+
         for (entry, log) in catalog.logs().zip(noted.await?) {
             let mut log = match log {
                 Ok(log) => log,

@@ -82,6 +82,7 @@ impl Evictor {
         for log in logs.with_table(with_outdated_start).await? {
             chosen.entry(log).or_default();
         }
+
         let mut problem = None;
         let mut has_evicted = false;
         for group in Vec::from_iter(chosen).chunks(N_CHECKED_LOGS) {
@@ -90,6 +91,7 @@ impl Evictor {
                 checks.push(check_packs(&served.bucket, manifest, *id, offsets.clone()));
             }
             let checked = join_all(checks).await;
+
             for ((log, offsets), faults) in group.iter().zip(checked) {
                 let result = match losses.note_faults(faults) {
                     Some(reason) => LogEviction::Failed(reason),
@@ -105,6 +107,7 @@ impl Evictor {
                 }
             }
         }
+
         if problem != self.problem
             && let Some(problem) = &problem
         {
@@ -129,6 +132,7 @@ impl Evictor {
         let logs = context.logs;
         let is_under_pressure = is_under_pressure(context);
         let Some(local_age) = context.local_age() else { return Ok(BTreeMap::new()) };
+
         let incomplete = losses.incomplete_logs();
         let evictable = manifest.logs.iter().filter(|(id, log)| {
             !incomplete.contains(id)
@@ -142,6 +146,7 @@ impl Evictor {
         let (mut candidates, times) =
             logs.with_table(move |table| seal_and_list(table, &limits, local_age, &known)).await?;
         self.times = times;
+
         candidates.sort_by_key(|candidate| (candidate.newest_us, candidate.end));
         let all_bytes: u64 = candidates.iter().map(|candidate| candidate.n_bytes).sum();
         let mut needed_bytes = if is_under_pressure { all_bytes.div_ceil(2) } else { 0 };
@@ -154,6 +159,7 @@ impl Evictor {
                 offsets.end = offsets.end.max(candidate.end);
             }
         }
+
         self.stuck_bytes = 0;
         if is_under_pressure && all_bytes < min_urgent_bytes(logs) {
             // Segments that began after the cut are left out, because the next cycle may evict them.
@@ -176,6 +182,7 @@ async fn evict_log(
         failure.report();
         return Ok(LogEviction::Failed(failure.to_string()));
     }
+
     let evicted = match check_lost_start(context, manifest, log).await {
         Ok(()) => context.logs.backend.evict(context.term, log, before).await,
         Err(error) => Err(error),

@@ -39,17 +39,20 @@ impl Base {
         if takes_over && let Some(stored) = logs.backend.read_barrier().await?.bucket.clone() {
             served.bucket.rewrite_lost_root(&stored.at(url)).await?;
         }
+
         let root = match served.bucket.root().await {
             Err(error @ LogError::BucketDamaged { .. }) => {
                 return Ok(Admission::Fenced(format!("{error}: {}", advice_without_root(goal))));
             }
             root => root?,
         };
+
         // A deposed leader mustn't take its successor's manifest for a stranger's, so the catalog is read second.
         let catalog = logs.backend.read_barrier().await?;
         let stored = catalog.bucket.as_deref().cloned().unwrap_or_default();
         let mut state = stored.at(url);
         state.evicts |= served.settings.local_age.is_some();
+
         let own = match root.as_ref().map(|it| &it.root) {
             Some(root) if state.names(root.current.id) => Some(root.current.id),
             Some(root) if takes_over => own_for_takeover(served, &catalog, root).await?,
@@ -64,6 +67,7 @@ impl Base {
                 Err(error) => return Err(error.into()),
             },
         };
+
         let manifest = match (own, served.manifests.loaded()) {
             (None, _) => Arc::default(),
             (Some(own), Some(loaded)) if loaded.id == own => loaded,

@@ -106,6 +106,7 @@ pub(super) fn survey(
             );
             return Err(LogError::BucketRejected { reason });
         }
+
         let unpacked_bytes = records.frame_bytes(packed_to.max(first_local)..end)?;
         Ok(Survey {
             start: first_local,
@@ -115,6 +116,7 @@ pub(super) fn survey(
             unpacked_bytes,
         })
     })?;
+
     let start = log.offsets().start;
     let is_copied = |lost: &Range<Offset>| lost.start.max(copied_from) < lost.end.min(copied);
     Ok(match log.lost_start() {
@@ -136,6 +138,7 @@ pub(super) fn build(
     for older in &plan.absorbed {
         older.for_each(pack.end()..plan.offsets.start, |frames| pack.add(&frames))?;
     }
+
     while pack.end() < plan.offsets.end {
         let frames = read(&*log, pack.end()..plan.offsets.end)?;
         match admit(frames, &pack, plan.replacing) {
@@ -148,6 +151,7 @@ pub(super) fn build(
             _ => break,
         }
     }
+
     let end = pack.end();
     if end == plan.offsets.start {
         return Ok(None);

@@ -55,6 +55,7 @@ impl Logs {
             }
             Err(error) => return Err(error.into()),
         };
+
         let catalog = self.backend.read_barrier().await?;
         let own = catalog.bucket.as_ref().map(|it| it.at(&bucket.url)).unwrap_or_default();
         if own.names(current) {
@@ -62,6 +63,7 @@ impl Logs {
                 "the backup is this server's own, so a takeover drops nothing".to_owned(),
             ]);
         }
+
         let mut lines = preview_takeover(bucket, current, own.confirmed).await?;
         if own.confirmed.is_some() {
             // Manifests don't show where two histories part, so only their ends were compared.

@@ -100,6 +100,7 @@ pub(super) fn prepare_early_packs(
                 .collect()
         }
     };
+
     if !evicts {
         return Ok(chosen);
     }

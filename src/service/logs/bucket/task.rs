@@ -80,6 +80,7 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
             writer = term.map(|term| Writer::new(&logs, &served, term));
             due = Instant::now();
         }
+
         let goal = request.as_ref().map(|(goal, _)| *goal);
         let mut reached = Err(LogError::NoLeader.into());
         if let Some(writer) = &mut writer
@@ -90,6 +91,7 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
             let _cycling = served.cycling.lock().await;
             let began = Instant::now();
             let cycled = writer.run(goal).await;
+
             let interval = served.settings.interval;
             n_failures = if cycled.is_ok() { 0 } else { n_failures + 1 };
             due = match cycled {
@@ -102,10 +104,12 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
             };
             reached = cycled.map(drop);
         }
+
         if let Some((_, sender)) = request {
             // The caller may have gone.
             let _ = sender.send(reached);
         }
+
         let wake = Instant::now() + TICK;
         request = tokio::select! {
             biased;

@@ -86,6 +86,7 @@ impl<'a> Upload<'a> {
             stored.outcomes.clone_from(&log.outcomes);
             raise_start(stored, log.start);
         }
+
         while let Some(id) = cut.waiting.pop_front() {
             let log = cut.logs[&id].clone();
             let mut stored = self.manifest.logs.remove(&id).unwrap_or_default();
@@ -98,6 +99,7 @@ impl<'a> Upload<'a> {
                 break;
             }
         }
+
         self.put_increment(increments).await?;
         cut.unpacked.append(&mut self.unpacked);
         self.finish(cut);
@@ -165,6 +167,7 @@ impl<'a> Upload<'a> {
         survey: &Survey,
     ) -> Result<Work, ServiceError> {
         let repairs = self.repair_pack(log, stored, survey).await?;
+
         let mut is_blocked = false;
         let is_full =
             survey.unpacked_bytes >= self.pack_bytes(log) && stored.copy.packed_to() < log.end;
@@ -182,6 +185,7 @@ impl<'a> Upload<'a> {
         if lacks_pack && let Some(lost) = &survey.lost {
             self.unpacked.insert(log.entry.name.clone(), lost_start_error(lost).to_string());
         }
+
         if !has_packed && stored.copy.end < log.end {
             is_blocked =
                 self.extend_by_increment(log, &mut stored.copy).await? == Extension::Blocked;
@@ -195,9 +199,11 @@ impl<'a> Upload<'a> {
                     .to_owned();
             return Err(LogError::BucketRejected { reason }.into());
         }
+
         if is_compacted || is_blocked || stored.replacement.is_some() {
             return self.extend_replacement(log, stored, survey).await;
         }
+
         let reached = if has_packed { stored.copy.packed_to() } else { stored.copy.end };
         Ok(Work::remains_if(reached < log.end || repairs.remains()))
     }
@@ -294,6 +300,7 @@ impl<'a> Upload<'a> {
             plan.absorbed.insert(0, reader);
             plan.base = older.info.base.max(copy.start);
         }
+
         let n_absorbed = plan.absorbed.len();
         let offsets = plan.offsets.clone();
         let built = match self.build(log, plan).await {
@@ -304,12 +311,14 @@ impl<'a> Upload<'a> {
             }
             built => built?,
         };
+
         // A damaged pack may have the right size, and would then pass the check before its eviction.
         for index in suspects {
             if copy.packs[index].info.base.max(copy.start) >= survey.first_local {
                 self.replace_pack(log, copy, index).await?;
             }
         }
+
         let Some(built) = built else { return Ok(Extension::Blocked) };
         self.put_pack(log.entry.id, built, copy).await?;
         Ok(Extension::Added)
@@ -415,6 +424,7 @@ impl<'a> Upload<'a> {
         for id in cut.failed.keys().filter(|id| !cut.missed.contains(id)) {
             logs.entry(*id).or_default().is_behind = true;
         }
+
         // Another attempt is of little use for a log that the last finished cut lacked, too.
         let was_behind = |id: &LogId| self.base.logs.get(id).is_some_and(|log| log.is_behind);
         if !cut.is_last_attempt && !cut.missed.iter().all(was_behind) {
@@ -424,6 +434,7 @@ impl<'a> Upload<'a> {
         for id in &cut.missed {
             logs.entry(*id).or_default().is_behind = true;
         }
+
         let has_reached = |(id, log): (&LogId, &CutLog)| {
             // A log that is marked as behind has to pass its check first.
             let is_checked = |it: &&ManifestLog| !it.is_behind || !cut.waiting.contains(id);
@@ -434,6 +445,7 @@ impl<'a> Upload<'a> {
         if !cut.logs.iter().all(has_reached) {
             return;
         }
+
         for (id, stored) in logs {
             let Some(log) = cut.logs.get(id) else { continue };
             stored.is_behind = cut.missed.contains(id);

@@ -74,6 +74,7 @@ impl Restored {
         if segments.len() <= MAX_SMALL_SEGMENTS {
             self.merged_to = before;
         }
+
         let may_merge =
             || may_pack(table) && !lacks_space(table, &*log) && !log.is_pass_in_the_way();
         while self.merged_to < before && Instant::now() < deadline && may_merge() {
@@ -92,6 +93,7 @@ impl Restored {
                     })??;
                 Ok(())
             });
+
             // After a failure, too, only a further segment leads to another attempt.
             if !has_merged {
                 self.merged_to = before;

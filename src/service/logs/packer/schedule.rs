@@ -146,6 +146,7 @@ impl Schedule {
                 return Ok(Step::SealForCompaction);
             }
         }
+
         Ok(if !policy.compress {
             Step::Wait
         } else if self.status.uncompressed_bytes > 0 && self.is_rested(situation.now) {

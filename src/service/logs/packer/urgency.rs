@@ -66,10 +66,12 @@ impl Urgency {
         if !policy.compress && self.has_left_over(policy.compress_to, &(start..end)) {
             return Ok(compression(policy.compress_to.min(end)));
         }
+
         let Some(limit) = policy.size_limit else { return Ok(None) };
         if bytes_within(segments, start..end) <= limit {
             return Ok(None);
         }
+
         let dirty_from = status.clean_to.max(self.compacted_to);
         // A pass rewrites the older records, too. Under a legacy limit, those may be far more than the limit.
         let min_bytes = (limit.max(status.clean_bytes) / 4).max(MIN_DIRTY_BYTES);
@@ -81,6 +83,7 @@ impl Urgency {
                 return Ok(Some(UrgentPass { end, compacts: true, released_to }));
             }
         }
+
         let uncompressed_bytes = (status.uncompressed_bytes + status.active_bytes)
             .min(bytes_within(segments, self.compressed_to..end));
         let is_due = policy.compress && uncompressed_bytes >= policy.segment_bytes;

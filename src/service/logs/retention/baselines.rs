@@ -139,6 +139,7 @@ impl BaselineKeeper {
         let does_any_compress = table.does_any_member_compress();
         let is_compression_known = table.is_compression_known();
         let mut has_changed = false;
+
         for entry in catalog.logs() {
             let stored = baselines.waiting(entry.id);
             // A member that is away may be the one that has the flag.
@@ -157,6 +158,7 @@ impl BaselineKeeper {
                 has_changed = true;
             }
         }
+
         // Each change writes all entries, so a deleted log alone is no reason for one.
         if has_changed {
             baselines.keep_only(&BTreeSet::from_iter(catalog.logs().map(|log| log.id)));
@@ -205,6 +207,7 @@ fn take(
             }
             continue;
         };
+
         let offsets = log.offsets();
         let is_evicted = offsets.start < log.first_local();
         // Only the catalog tells of stored batches without reading the log, and the bucket has all records in packs.

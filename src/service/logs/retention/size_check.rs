@@ -62,12 +62,14 @@ pub(in crate::service::logs) fn size_limit_status(
     let log = table.log(entry).ok()?;
     let manifest = table.bucket().and_then(|served| served.manifests.loaded());
     let whole = WholeLog::new(&*log, entry.id, manifest.as_deref());
+
     let baselines = table.backlogs().baselines(&catalog);
     let mut baseline = baselines.get(entry.id).cloned();
     if let Some(Baseline { legacy_limit, .. }) = &mut baseline {
         let follow = |limit| follow_limit(limit, &entry.settings, table.default_size_limit());
         *legacy_limit = legacy_limit.and_then(follow);
     }
+
     let baseline = baseline.as_ref();
     let limited = LimitedLog { table, entry, log: &*log, whole: &whole, baseline };
     let waiting = baselines.waiting(entry.id);
@@ -80,6 +82,7 @@ pub(in crate::service::logs) fn size_limit_status(
         limited.complete(&mut rule, &mut KeepFrom::default()).ok()?;
         whole.sizes(log.segment_sizes().ok()?)
     };
+
     Some(SizeLimitStatus {
         limit_bytes,
         counted_bytes: rule.counted_bytes(&sizes),
@@ -131,6 +134,7 @@ impl SizeCheck {
         if is_plain(&rule, &segments) {
             return Ok(Verdict { keep_from: rule.keep_from(&sizes), backlog_bytes: 0 });
         }
+
         limited.complete(&mut rule, &mut self.compaction)?;
         let offsets = log.offsets();
         let backlog = table.backlogs().get(entry.id);
@@ -143,6 +147,7 @@ impl SizeCheck {
         if let Some((_, verdict)) = self.last.as_ref().filter(|(last, _)| *last == inputs) {
             return Ok(*verdict);
         }
+
         let sizes = whole.sizes(log.segment_sizes()?);
         let waiting_bytes = inputs.rule.waiting_bytes(&sizes);
         let is_packed =
@@ -150,6 +155,7 @@ impl SizeCheck {
         let is_large = waiting_bytes > MIN_LARGE_BYTES.max(inputs.rule.limit_bytes / 2);
         let is_reported = backlog.failure.is_some() || (is_packed && is_large);
         let backlog_bytes = if is_reported { waiting_bytes } else { 0 };
+
         let verdict = Verdict { keep_from: self.apply(&inputs, &sizes), backlog_bytes };
         self.last = Some((inputs, verdict));
         Ok(verdict)

@@ -39,6 +39,7 @@ pub(super) fn segment(
         let Some(segment) = Listing::of(pacer.table, log)?.at_or_after(offset).cloned() else {
             return Ok(None);
         };
+
         let base = segment.base_offset;
         let bases = base.0..segment.next_offset.max(base.next()).0;
         let mut known = pacer.state.findings();
@@ -47,6 +48,7 @@ pub(super) fn segment(
         });
         // Decompressing everything would delay requests. But a read may have found what no checksum shows.
         let depth = if known.is_empty() { CheckDepth::Checksums } else { CheckDepth::Records };
+
         let n_repaired = pacer.state.repairs.n_repaired();
         let own = own_store(pacer, log, base);
         let verdict = match pacer.state.dir.check_own(log, &segment, own) {
@@ -55,6 +57,7 @@ pub(super) fn segment(
             Some(foreign) => SegmentVerdict::Damaged(foreign),
             None => read(pacer, log, &segment, depth)?,
         };
+
         let found = match verdict {
             SegmentVerdict::Sound => None,
             SegmentVerdict::Cancelled => continue,
@@ -72,6 +75,7 @@ pub(super) fn segment(
                     .filter(|it| after.has_records_of(it))
             }
         };
+
         pacer.state.replace(&known, found);
         return Ok(Some(segment.next_offset));
     }

@@ -28,6 +28,7 @@ impl Listing {
             }
             log => log?,
         };
+
         let mut segments = log.segments();
         let mut start = log.first_local().max(log.log_start());
         if let Some(lost) = log.lost_start() {
@@ -39,6 +40,7 @@ impl Listing {
             );
             start = base_offset;
         }
+
         // Each segment has to reach to the next one. It doesn't if a log was opened with a segment missing.
         for number in 1..segments.len() {
             let next_base = segments[number].base_offset;
@@ -46,6 +48,7 @@ impl Listing {
             before.next_offset = before.next_offset.max(next_base);
         }
         segments.retain(|segment| segment.base_offset >= start || segment.next_offset > start);
+
         let is_damaged = matches!(log.problem(), Some(ServiceError::Damaged(_)));
         if is_damaged && let Some(last) = segments.last_mut() {
             // The log may have lost its last segment.

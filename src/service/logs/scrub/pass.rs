@@ -88,6 +88,7 @@ impl Scrub<'_> {
             });
             Position::default()
         });
+
         self.pacer.rate = rate(logs.iter().map(|log| self.cost_bytes(log)).sum(), interval);
         for log in logs.iter().filter(|log| log.name.as_str() >= start.log.as_str()) {
             let from = if log.name.as_str() == start.log { start.offset } else { 0 };
@@ -96,6 +97,7 @@ impl Scrub<'_> {
             }
         }
         let has_checked_files = self.files.check(&mut self.pacer)?;
+
         state.update_progress(|progress| {
             progress.position = None;
             progress.has_skipped |= !has_checked_files;
@@ -104,6 +106,7 @@ impl Scrub<'_> {
             }
         });
         self.pacer.save();
+
         if state.progress().has_skipped {
             tracing::warn!("the scrub has ended a pass without checking all files");
         } else {

@@ -75,6 +75,7 @@ impl GroupWriter {
                 return self.send((jobs, results, Meter::default()));
             }
         };
+
         let commit = AppendSpan::commit(jobs.iter_mut().map(|job| &mut job.ticket.span));
         let mut unanswered = Some((jobs, commit));
         let opened = slot.with_log(|log| {
@@ -84,12 +85,14 @@ impl GroupWriter {
                 || jobs.iter().any(|job| job.append.origin().transaction != 0);
             let results = if syncs { self.load.count(write) } else { write() };
             drop(commit);
+
             debug_assert!(
                 results.iter().flatten().all(|receipt| is_as_durable_as_told(log, receipt)),
                 "a power cut would take acknowledged records"
             );
             tracing::debug!(batches = jobs.len(), "appended a group");
             self.send((jobs, results, slot.meter.clone()));
+
             slot.publish(log);
             if slot.producers.save_if_due(log) {
                 // The sync may have failed.
@@ -97,6 +100,7 @@ impl GroupWriter {
             }
             Ok(())
         });
+
         if let (Err(error), Some((jobs, _))) = (opened, unanswered) {
             let results = vec![Err(error.into()); jobs.len()];
             self.send((jobs, results, Meter::default()));
@@ -150,6 +154,7 @@ fn decide_and_write(
     let mut staged = Vec::with_capacity(jobs.len());
     let mut next = log.append_offset();
     let mut n_bytes = 0;
+
     let results = log.append_with(buffer, |group| {
         let outcomes = log.outcomes();
         let mut plan = |job: &Job| -> Result<Plan, ServiceError> {
@@ -167,6 +172,7 @@ fn decide_and_write(
                     Decision::NeedsRebuild => producers.rebuild(log)?,
                 }
             };
+
             group.record_limit = append.record_limit;
             let added = match &append.records {
                 Records::Separate(batch) => {
@@ -175,6 +181,7 @@ fn decide_and_write(
                 }
                 Records::Storable(records) => group.add_storable(records, append.origin()),
             };
+
             if let Some(added) = added {
                 if let Some((claim, content)) = append.producer {
                     producers.table.note(claim.stamp, content, added.first_offset);
@@ -188,6 +195,7 @@ fn decide_and_write(
         };
         plans.extend(jobs.iter().map(|job| plan(job).unwrap_or_else(Plan::Rejected)));
     });
+
     let mut of_staged = results.iter().zip(&staged).filter(|(_, staged)| staged.is_some());
     let failure = of_staged.find_map(|(result, _)| result.as_ref().err().cloned());
     producers.advance(next, n_bytes);

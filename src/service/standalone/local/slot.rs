@@ -151,6 +151,7 @@ impl Slot {
             durability: config.sync.durability(),
             max_record_bytes: config.max_record_bytes,
         };
+
         Slot {
             name,
             id,

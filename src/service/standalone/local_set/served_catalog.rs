@@ -107,6 +107,7 @@ fn write_until_closed(
                 Request::Close(sender) => closers.push(sender),
             }
         }
+
         let mut results = write(file, &ballast, is_durable, &changes).into_iter();
         // This comes before the results, so that no transaction is open without the ballast.
         ballast.fill();
@@ -114,6 +115,7 @@ fn write_until_closed(
             // The caller may have gone.
             let _ = sender.send(results.by_ref().take(n_changes).collect());
         }
+
         if !closers.is_empty() {
             fold(file);
             return;

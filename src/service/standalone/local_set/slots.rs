@@ -84,6 +84,7 @@ impl Slots {
         let peeked = directory.logs.catalog().read(entry);
         let lost_start = peeked.as_ref().map_or(Ok(None), LogReader::lost_start);
         let first_frames = peeked.as_ref().map(LogReader::first_frames).unwrap_or_default();
+
         let mut named = self.named.lock();
         // Under this lock, so that a later deletion, new setting or outcome finds the slot.
         let catalog = directory.catalog()?;
@@ -95,6 +96,7 @@ impl Slots {
             let dir = directory.logs.catalog().path_of(entry);
             return Err(CatalogError::LogMissing { name: entry.name.to_string(), dir }.into());
         }
+
         let slot = named.as_mut().ok_or(LogError::Closed)?.entry(entry.id).or_insert_with(|| {
             let meter = self.default.meter.for_named_log();
             let config = directory.config_of(&entry.settings, &meter);
@@ -107,6 +109,7 @@ impl Slots {
                 owner,
                 &directory.producer_budget,
             );
+
             slot.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
             slot.hide_before(entry.deleted_to);
             let needs_recovery = !log.recovery().is_clean() || lost_start.is_some();

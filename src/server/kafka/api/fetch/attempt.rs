@@ -90,6 +90,7 @@ impl Attempt {
         let requested_bytes = fetch.max_bytes.max(0) as usize;
         let is_final = topics.is_empty();
         let catalog = call.set.backend.cached_catalog();
+
         Attempt {
             partitions: Arc::clone(partitions),
             topics,

@@ -84,6 +84,7 @@ impl<T> ConsumerGroup<T> {
         if classic.phase != Phase::Stable {
             return Err(code::COORDINATOR_LOAD_IN_PROGRESS.into());
         }
+
         let mut group = ConsumerGroup::after(classic.generation);
         group.pending_members = classic.pending_members.clone();
         for (id, old) in &classic.members {
@@ -91,6 +92,7 @@ impl<T> ConsumerGroup<T> {
                 Consumer::classic(&classic.protocol_type, &classic.protocol, &old.metadata, now);
             let mut member = member.ok_or_else(|| code::GROUP_ID_NOT_FOUND.because(NOT_MIXABLE))?;
             member.subscription = group.share(member.subscription);
+
             let assigned = decode_assignment(&old.assignment);
             // The member may still be revoking what it owned before this generation.
             let held = [member.owned(), assigned.clone()].concat();
@@ -141,11 +143,13 @@ impl<T> ConsumerGroup<T> {
         let member =
             Consumer { connection, has_acknowledged: false, ..self.check_protocols(&joiner, now)? };
         let Joiner { id, is_new, requires_known_id, metadata, .. } = joiner;
+
         if is_new && requires_known_id && metadata.instance.is_none() {
             room.check(None, member.memory_bytes())?;
             self.pending_members.insert(id, now + metadata.session_timeout);
             return Err(code::MEMBER_ID_REQUIRED.into());
         }
+
         if is_new || self.pending_members.remove(&id).is_some() {
             self.admit(&id, member, room)?;
         } else {
@@ -161,6 +165,7 @@ impl<T> ConsumerGroup<T> {
             known.blocks_since = None;
             self.note_change();
         }
+
         self.waiting.push((request, id, Waiting::JoinGroup));
         Ok(())
     }

@@ -53,6 +53,7 @@ impl<T> ConsumerGroup<T> {
         {
             return Ok(HeldTopics::default());
         }
+
         let member = self.find(member)?;
         let topics = by_topic(member.held.keys()).into_iter();
         let held =
@@ -65,6 +66,7 @@ impl<T> ConsumerGroup<T> {
                 None => epoch == member.epoch,
             }
         };
+
         let mut offsets = offsets.iter();
         if member.may_have_epoch(epoch)
             && offsets.all(|(name, commits)| commits.iter().all(|it| may_commit(name, it.index)))

@@ -87,6 +87,7 @@ impl<T> ConsumerGroup<T> {
         if heartbeat.epoch != ConsumerHeartbeat::JOIN {
             self.find(&MemberId { id: id.clone(), instance: heartbeat.metadata.instance.clone() })?;
         }
+
         let waiting = match heartbeat.epoch {
             ConsumerHeartbeat::JOIN => self.add_consumer(heartbeat, room, now)?,
             1.. => self.update_consumer(heartbeat, room, now)?,
@@ -140,11 +141,13 @@ impl<T> ConsumerGroup<T> {
         if !member.may_have_epoch(heartbeat.epoch) {
             return Err(code::FENCED_MEMBER_EPOCH.into());
         }
+
         member.renewed_at = now;
         member.metadata.session_timeout = heartbeat.metadata.session_timeout;
         if heartbeat.matched.is_some() {
             member.matched_at = Some(now);
         }
+
         let mut has_changed = false;
         if let Some(subscription) = subscription {
             room.check(Some(member.subscription.memory_bytes()), subscription.memory_bytes())?;
@@ -155,6 +158,7 @@ impl<T> ConsumerGroup<T> {
             has_changed |= assignor != member.assignor;
             member.assignor = assignor;
         }
+
         let differs = heartbeat.listed.as_ref().is_some_and(|listed| !member.note_list(listed));
         // A client sends a full heartbeat after each lost response, so any other one shows that it has got the last.
         if !heartbeat.is_full && member.answer == Answer::Uncertain {
@@ -163,6 +167,7 @@ impl<T> ConsumerGroup<T> {
         if has_changed {
             self.note_change();
         }
+
         let needs_assignment = heartbeat.is_full || differs;
         Ok(Waiting::Heartbeat { needs_assignment })
     }
@@ -201,9 +206,11 @@ impl<T> ConsumerGroup<T> {
             member.blocks_since = None;
             self.is_unstored = true;
         }
+
         if member.has_acknowledged {
             self.is_unstored |= member.advance(&mut self.holders);
         }
+
         let has_target = member.has_target();
         let is_blocking = !member.has_acknowledged && !has_target;
         member.blocks_since = is_blocking.then(|| member.blocks_since.unwrap_or(now));

@@ -74,6 +74,7 @@ impl Consumer {
         }
         let subscription =
             Subscription::new(names(extension.named), extension.pattern.to_owned(), topics);
+
         let mut held = BTreeMap::new();
         for stored in extension.held {
             let topic = Topic::new(stored.name, stored.id);
@@ -81,11 +82,13 @@ impl Consumer {
                 stored.grants.iter().map(|&(number, epoch)| (topic.partition(number), epoch)),
             );
         }
+
         let mut assigned = BTreeSet::new();
         for (topic, numbers) in group.assignment(stored) {
             assigned.extend(numbers.into_iter().map(|number| (topic, number.cast_signed())));
         }
         let assignment = held.keys().filter(|it| assigned.contains(&(&*it.topic.name, it.number)));
+
         let mut member = Consumer {
             assignor: extension.assignor.to_owned(),
             first_epoch: extension.first_epoch,

@@ -19,6 +19,7 @@ impl Slot {
         if offset > next {
             return Err(LogError::OutOfRange { offset, lowest, next });
         }
+
         let before = offset.min(stable);
         let held = owner.held_before(self, before)?;
         let catalog = owner.cached_catalog().ok_or_else(|| owner.damaged_catalog())?;
@@ -26,6 +27,7 @@ impl Slot {
         let segments = self.segments();
         let Deletion { start, remove_before } =
             Deletion::plan(&segments, before, entry.hold(), held);
+
         // The start is stored first, so that a backup never takes the removed segments for a gap.
         match self.store_start(owner, start) {
             Err(error) if error.is_full_disk() => {
@@ -34,6 +36,7 @@ impl Slot {
             }
             stored => stored?,
         }
+
         let frees_segment =
             segments.first().is_some_and(|first| first.next_offset <= remove_before);
         if frees_segment || entry.eviction.has_records() {
