@@ -129,9 +129,9 @@ impl ConnectionSlot {
         &self.slots
     }
 
-    /// Whether the connection has to end, because another one waits for its slot. A caller that gets `true` must end
-    /// the connection: nobody else is asked to.
-    pub(crate) fn must_end(&mut self) -> bool {
+    /// Promises the slot to a connection that waits for one, if there is any. A caller that gets `true` must end its
+    /// own connection: nobody else is asked to.
+    pub(crate) fn try_give_up(&mut self) -> bool {
         if self.is_ending || !self.slots.has_demand() {
             return self.is_ending;
         }
@@ -144,7 +144,7 @@ impl ConnectionSlot {
         self.is_ending
     }
 
-    /// Reverts [`ConnectionSlot::must_end`], so that another connection is asked to end.
+    /// Reverts [`ConnectionSlot::try_give_up`], so that another connection is asked to end.
     pub(crate) fn keep(&mut self) {
         if std::mem::take(&mut self.is_ending) {
             let mut state = self.slots.state.lock();
@@ -246,7 +246,7 @@ mod tests {
         let slots = ConnectionSlots::new(3, 3);
         let mut in_use: Vec<_> = (0..3).map(|_| slot(&slots)).collect();
         let n_ending = |in_use: &mut Vec<ConnectionSlot>| {
-            in_use.iter_mut().filter_map(|slot| slot.must_end().then_some(())).count()
+            in_use.iter_mut().filter_map(|slot| slot.try_give_up().then_some(())).count()
         };
         assert_eq!(n_ending(&mut in_use), 0);
         assert!(slots.demand().now_or_never().is_none(), "nobody waits");
@@ -268,10 +268,10 @@ mod tests {
         let mut first = slot(&slots);
         let mut second = slot(&slots);
         let _waiting = ticket(&slots);
-        assert!(first.must_end());
-        assert!(!second.must_end(), "one is ending already");
+        assert!(first.try_give_up());
+        assert!(!second.try_give_up(), "one is ending already");
         first.keep();
-        assert!(second.must_end());
+        assert!(second.try_give_up());
     }
 
     #[tokio::test(start_paused = true)]
@@ -282,7 +282,7 @@ mod tests {
         let _first = ticket(&slots);
         tokio::time::advance(WHILE).await;
         assert_eq!(slots.demand_age(), WHILE);
-        assert!(in_use.must_end());
+        assert!(in_use.try_give_up());
         assert_eq!(slots.demand_age(), Duration::ZERO);
         tokio::time::advance(WHILE).await;
         let _second = ticket(&slots);

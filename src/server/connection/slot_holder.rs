@@ -63,7 +63,7 @@ impl SlotHolder {
         // another connection has to end, too.
         let n_bytes = response.body().size_hint().exact();
         let ends_soon = n_bytes.is_some_and(|n_bytes| n_bytes <= MAX_SHORT_RESPONSE_BYTES);
-        let is_last = if ends_soon { self.must_end() } else { self.has_demand() };
+        let is_last = if ends_soon { self.try_give_up() } else { self.has_demand() };
         if is_last {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             if version == Version::HTTP_10 {
@@ -81,7 +81,7 @@ impl SlotHolder {
             let missing = self.missing_wait();
             if !missing.is_zero() {
                 sleep(missing).await;
-            } else if self.must_end() {
+            } else if self.try_give_up() {
                 return;
             }
         }
@@ -93,7 +93,7 @@ impl SlotHolder {
             self.demand().await;
             sleep_until(self.began + self.min_grpc_age()).await;
             self.requests.none_open().await;
-            if self.must_end() {
+            if self.try_give_up() {
                 return;
             }
         }
@@ -126,9 +126,9 @@ impl SlotHolder {
         self.address_slots.has_demand() || self.all_slots.has_demand()
     }
 
-    fn must_end(&self) -> bool {
+    fn try_give_up(&self) -> bool {
         let mut held = self.held.lock();
-        held.iter_mut().any(ConnectionSlot::must_end)
+        held.iter_mut().any(ConnectionSlot::try_give_up)
     }
 }
 
