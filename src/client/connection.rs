@@ -8,10 +8,10 @@ use super::token::CallHeaders;
 use crate::log::{LogId, LogName};
 use crate::service::UPGRADE_NEEDED;
 use crate::wire::channel::Channel;
+use crate::wire::extended::cluster_client::ClusterClient;
 use crate::wire::extended::log_client::LogClient;
 use crate::wire::extended::logs_client::LogsClient;
 use crate::wire::status::with_code;
-use crate::wire::v1::cluster_client::ClusterClient;
 use crate::wire::{LOG_ID, LOG_NAME, extended};
 
 type CallChannel = InterceptedService<Channel, CallHeaders>;

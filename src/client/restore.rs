@@ -9,7 +9,7 @@ use crate::log::copies::restore::{RestoredLog, Swap};
 use crate::log::{LogId, LogName, Offset};
 use crate::service::UPGRADE_NEEDED;
 use crate::wire::status::with_code;
-use crate::wire::v1;
+use crate::wire::{extended, v1};
 
 const CANT_REPLACE: &str = "the server can't replace topics, which needs version 0.1.7";
 
@@ -93,7 +93,7 @@ impl Client {
     }
 
     pub(crate) async fn replace_topics(&self, swap: &Swap) -> Result<(), ClientError> {
-        let request = &v1::ReplaceTopicsRequest::of(swap);
+        let request = &extended::ReplaceTopicsRequest::of(swap);
         let call = |mut connection: Connection| async move {
             let replaced = connection.logs.replace_topics(request.clone()).await;
             replaced.map_err(|status| explain_with(status, CANT_REPLACE))
@@ -106,7 +106,7 @@ impl Client {
         &self,
         topics: &[(LogName, Option<LogId>)],
     ) -> Result<(), ClientError> {
-        let request = &v1::CancelRestoreRequest::of(topics);
+        let request = &extended::CancelRestoreRequest::of(topics);
         let too_old = "the server can't cancel a restore, which needs version 0.1.7";
         let call = |mut connection: Connection| async move {
             let cancelled = connection.logs.cancel_restore(request.clone()).await;

@@ -97,13 +97,13 @@ impl MessageLimits for v1::RestoreRequest {
     }
 }
 
-impl MessageLimits for v1::CancelRestoreRequest {
+impl MessageLimits for extended::CancelRestoreRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
         check_partitions(RecordCount::decode(message).map_err(malformed)?.records.len())
     }
 }
 
-impl MessageLimits for v1::ReplaceTopicsRequest {
+impl MessageLimits for extended::ReplaceTopicsRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
         let counts = ReplacementCounts::decode(message).map_err(malformed)?;
         check_partitions(counts.logs.len().max(counts.live.len()))

@@ -21,14 +21,9 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 
 /// The messages and the gRPC service of `proto/log/v1/log.proto`, generated.
 ///
-/// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
-/// `ProduceBatchResponse.duplicate` and `n_expired`, the fields of `GetLogResponse` from `log_id` on,
-/// `ConsumeBatchRequest.filter`, `ConsumeBatchResponse.next_offset`, `Filter.inverted_grep`, `Cursor.group`,
-/// `GroupMember.protocol`, `GetHealthResponse.restores` and `problems`, and the fields of `ServerHealth` from
-/// `n_repaired_segments` on, of `LogSummary` from `saved_bytes` on and of `LogSettings` from `compact` on are missing
-/// here; [`crate::client::Client`] uses them.
-/// Released services get no new methods either, so `Logs.TruncateLog` and those for topics, groups and transactions
-/// are missing, too.
+/// This module stays as version 0.1.6 released it, since a new field or method would break programs. It lacks some of
+/// the file's messages, fields and methods, such as `ProduceBatchRequest.producer` and the methods for topics, groups
+/// and transactions. Use [`crate::client::Client`] for those, or generate your own code from the file.
 #[allow(
     missing_docs,
     clippy::all,
@@ -43,7 +38,7 @@ pub mod v1 {
         include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 }
 
-/// [`v1`] with all fields and methods, for the server and the client.
+/// [`v1`] with all messages, fields and methods, for the server and the client.
 #[allow(
     dead_code,
     missing_docs,

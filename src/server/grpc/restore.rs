@@ -9,7 +9,7 @@ use crate::log::{CatalogError, Cursor, LogEntry, LogError};
 use crate::server::admission::{Action, Admission, Caller};
 use crate::service::Logs;
 use crate::service::audit::Event;
-use crate::wire::v1;
+use crate::wire::{extended, v1};
 
 pub(super) async fn begin(
     set: &Logs,
@@ -61,7 +61,7 @@ pub(super) async fn publish(
 pub(super) async fn replace(
     set: &Logs,
     admission: &Admission,
-    request: Request<v1::ReplaceTopicsRequest>,
+    request: Request<extended::ReplaceTopicsRequest>,
 ) -> Result<v1::RestoreResponse, Status> {
     let caller = target::caller(&request);
     let mut swap = request.get_ref().parse().map_err(malformed)?;
@@ -76,7 +76,7 @@ pub(super) async fn replace(
 pub(super) async fn cancel(
     set: &Logs,
     admission: &Admission,
-    request: Request<v1::CancelRestoreRequest>,
+    request: Request<extended::CancelRestoreRequest>,
 ) -> Result<v1::RestoreResponse, Status> {
     let caller = target::caller(&request);
     let topics = request.get_ref().parse().map_err(malformed)?;

@@ -3,10 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use proglog::wire::v1::{
-    BeginRestoreResponse, ReplaceTopicsRequest, ReplacedLog, ReplacingLog, RestoreChunk,
-    RestoreRequest, RestoredLog,
-};
+use proglog::wire::v1::{BeginRestoreResponse, RestoreChunk, RestoreRequest, RestoredLog};
 use prost::Message;
 use rustix::process::Signal;
 use tonic::client::Grpc;
@@ -18,6 +15,32 @@ use crate::broker::support::{block_on, until};
 use crate::kafka::{Batch, Record, code};
 use crate::nodes::noise;
 use crate::raw::Raw;
+
+#[derive(Clone, PartialEq, Message)]
+struct ReplaceTopicsRequest {
+    #[prost(message, repeated, tag = "1")]
+    logs: Vec<ReplacingLog>,
+    #[prost(message, repeated, tag = "2")]
+    live: Vec<ReplacedLog>,
+    #[prost(bool, tag = "3")]
+    may_pause: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct ReplacingLog {
+    #[prost(message, optional, tag = "1")]
+    log: Option<RestoredLog>,
+    #[prost(bool, tag = "3")]
+    keeps_offsets: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct ReplacedLog {
+    #[prost(bytes, tag = "1")]
+    entry: Vec<u8>,
+    #[prost(uint64, tag = "2")]
+    end_offset: u64,
+}
 
 #[derive(Clone, PartialEq, Message)]
 struct Entry {
@@ -155,8 +178,8 @@ impl Run<'_> {
         let log = request_for(self.id, end_offset, true).logs.pop();
         let entry = Entry { id: live, name: "t".to_owned(), ..Entry::default() }.encode_to_vec();
         let request = ReplaceTopicsRequest {
-            logs: vec![ReplacingLog { log, first_live_offset: 0, keeps_offsets: true }],
-            live: vec![ReplacedLog { entry: entry.into(), end_offset, last_tag: None }],
+            logs: vec![ReplacingLog { log, keeps_offsets: true }],
+            live: vec![ReplacedLog { entry, end_offset }],
             may_pause,
         };
         call(self.scene, "ReplaceTopics", &request).err().unwrap_or("ok".to_owned())

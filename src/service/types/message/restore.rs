@@ -4,7 +4,7 @@ use bytesize::ByteSize;
 
 use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
 use crate::log::{CatalogError, LogId, LogName, Offset, Successor};
-use crate::wire::v1;
+use crate::wire::{extended, v1};
 
 impl v1::RestoreRequest {
     pub(crate) fn of(logs: &[RestoredLog]) -> v1::RestoreRequest {
@@ -34,21 +34,22 @@ impl v1::RestoreRequest {
     }
 }
 
-impl v1::ReplaceTopicsRequest {
-    pub(crate) fn of(swap: &Swap) -> v1::ReplaceTopicsRequest {
+impl extended::ReplaceTopicsRequest {
+    pub(crate) fn of(swap: &Swap) -> extended::ReplaceTopicsRequest {
         let restored = v1::RestoreRequest::of(&swap.restored()).logs;
-        let logs =
-            restored.into_iter().zip(&swap.successors).map(|(log, successor)| v1::ReplacingLog {
+        let logs = restored.into_iter().zip(&swap.successors).map(|(log, successor)| {
+            extended::ReplacingLog {
                 log: Some(log),
                 first_live_offset: successor.first_live.0,
                 keeps_offsets: successor.keeps_offsets,
-            });
-        let live = swap.live.iter().map(|log| v1::ReplacedLog {
+            }
+        });
+        let live = swap.live.iter().map(|log| extended::ReplacedLog {
             entry: RestoredLog::encode_entry(&log.entry).into(),
             end_offset: log.end.0,
             last_tag: log.last_tag,
         });
-        v1::ReplaceTopicsRequest {
+        extended::ReplaceTopicsRequest {
             logs: logs.collect(),
             live: live.collect(),
             may_pause: swap.may_pause,
@@ -77,18 +78,18 @@ impl v1::ReplaceTopicsRequest {
     }
 }
 
-impl v1::CancelRestoreRequest {
-    pub(crate) fn of(topics: &[(LogName, Option<LogId>)]) -> v1::CancelRestoreRequest {
-        let message = |(topic, id): &(LogName, Option<LogId>)| v1::CancelledRestore {
+impl extended::CancelRestoreRequest {
+    pub(crate) fn of(topics: &[(LogName, Option<LogId>)]) -> extended::CancelRestoreRequest {
+        let message = |(topic, id): &(LogName, Option<LogId>)| extended::CancelledRestore {
             topic: topic.to_string(),
             log_id: id.map(|id| id.to_string()).unwrap_or_default(),
         };
-        v1::CancelRestoreRequest { topics: topics.iter().map(message).collect() }
+        extended::CancelRestoreRequest { topics: topics.iter().map(message).collect() }
     }
 
     pub(crate) fn parse(&self) -> Result<Vec<(LogName, Option<LogId>)>, CatalogError> {
         let mut topics = Vec::new();
-        for v1::CancelledRestore { topic, log_id } in &self.topics {
+        for extended::CancelledRestore { topic, log_id } in &self.topics {
             let id = LogId::parse(log_id);
             if id.is_none() && !log_id.is_empty() {
                 return Err(CatalogError::bad_restore("the id of a log can't be read"));
