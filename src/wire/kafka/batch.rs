@@ -1,22 +1,20 @@
 //! Validates the record batches that producers send, and decodes their records. Only format 2 is supported.
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 
-use super::batch_header::{CHECKSUMMED_AT, CONTROL_BIT, HEADER_BYTES, MAGIC_AT, TRANSACTIONAL_BIT};
+use super::batch_header::{
+    BatchHeader, CODEC_BITS, CONTROL_BIT, HEADER_BYTES, MAGIC_AT, TRANSACTIONAL_BIT,
+    declared_bytes, has_valid_checksum,
+};
 use super::compression::{decompress, too_large, with_decompressed};
 use super::error_code::{
     CORRUPT_MESSAGE, Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_FOR_MESSAGE_FORMAT,
 };
 use super::framing;
 use super::oversized::is_stub;
-use crate::log::kafka_fields::{Fields, MALFORMED, Parsed};
-use crate::log::{BatchCodec, Header, Reserved, StorableRecords, extend_checksum};
+use crate::log::kafka_fields::{Fields, MALFORMED, Parsed, RecordFields};
+use crate::log::{BatchCodec, Header, Reserved, StorableRecords};
 use crate::records::NewRecord;
-
-/// Where the producer's id, epoch and sequence are.
-const PRODUCER_AT: usize = 43;
-
-const CODEC_BITS: i16 = 0x07;
 
 /// The most records in a batch, and the most headers that its records may have together.
 const MAX_RECORDS: usize = 100_000;
@@ -47,20 +45,17 @@ fn invalid(reason: &str) -> Failure {
 impl RecordBatch {
     /// Reads the producer's id, epoch and sequence from an unchecked batch. `None` if the producer isn't idempotent.
     pub(crate) fn producer_in(bytes: &[u8]) -> Option<(i64, i16, i32)> {
-        let mut fields = bytes.get(PRODUCER_AT..HEADER_BYTES)?;
-        Some((fields.get_i64(), fields.get_i16(), fields.get_i32())).filter(|(id, ..)| *id >= 0)
+        BatchHeader::read(bytes)?.producer()
     }
 
     /// True if the header of an unchecked batch says that the batch is compressed.
     pub(crate) fn is_compressed_in(bytes: &[u8]) -> bool {
-        let attributes = bytes.get(CHECKSUMMED_AT..HEADER_BYTES);
-        attributes.is_some_and(|mut fields| fields.get_i16() & CODEC_BITS != 0)
+        BatchHeader::read(bytes).is_some_and(|header| header.has(CODEC_BITS))
     }
 
     /// The codec that the header of an unchecked batch names.
     pub(crate) fn codec_in(bytes: &[u8]) -> Option<BatchCodec> {
-        let attributes = bytes.get(CHECKSUMMED_AT..HEADER_BYTES)?.get_i16();
-        BatchCodec::with_number((attributes & CODEC_BITS).cast_unsigned().into())
+        BatchHeader::read(bytes)?.codec()
     }
 
     pub(crate) fn check(bytes: &Bytes) -> Result<RecordBatch, Failure> {
@@ -75,44 +70,35 @@ impl RecordBatch {
                 "records of format 0 and 1 aren't supported: set the client to Kafka 0.11 or later";
             return Err(UNSUPPORTED_FOR_MESSAGE_FORMAT.because(message));
         }
-        let header = bytes.get(..HEADER_BYTES).filter(|header| header[MAGIC_AT] == 2);
-        let mut header = header.ok_or_else(|| {
-            invalid("the request has no record batch of format 2 for this partition")
-        })?;
-        let _base_offset = header.get_i64();
-        let length = header.get_i32();
-        let _leader_epoch = header.get_i32();
-        let _magic = header.get_i8();
-        let checksum = header.get_u32();
-        if usize::try_from(length) != Ok(bytes.len() - 12) {
+        let (Some(header), Some(2)) = (BatchHeader::read(bytes), bytes.get(MAGIC_AT)) else {
+            return Err(invalid("the request has no record batch of format 2 for this partition"));
+        };
+
+        if declared_bytes(bytes) != Some(bytes.len()) {
             return Err(invalid("a request must have exactly one record batch for each partition"));
         }
-        if extend_checksum(0, &bytes[CHECKSUMMED_AT..]) != checksum {
+        if !has_valid_checksum(bytes) {
             return Err(CORRUPT_MESSAGE.because("the checksum of the batch is wrong"));
         }
-        let attributes = header.get_i16();
-        let last_offset_delta = header.get_i32();
-        let base_timestamp = header.get_i64();
-        let _max_timestamp = header.get_i64();
-        let producer = (header.get_i64(), header.get_i16(), header.get_i32());
-        let count = header.get_i32();
-        if attributes & CONTROL_BIT != 0 {
+
+        if header.has(CONTROL_BIT) {
             return Err(invalid("a producer must not send a control batch"));
         }
-        if count < 1 || last_offset_delta != count - 1 {
+        if header.count < 1 || header.last_delta != header.count - 1 {
             return Err(invalid(
                 "the batch is empty, or its record count doesn't match its last offset delta",
             ));
         }
-        if count as usize > MAX_RECORDS {
+        if header.count as usize > MAX_RECORDS {
             return Err(MESSAGE_TOO_LARGE.because("the batch has more than 100000 records"));
         }
+
         Ok(RecordBatch {
-            producer: (producer.0 >= 0).then_some(producer),
-            is_transactional: attributes & TRANSACTIONAL_BIT != 0,
-            codec: attributes & CODEC_BITS,
-            base_timestamp,
-            n_records: count as usize,
+            producer: header.producer(),
+            is_transactional: header.has(TRANSACTIONAL_BIT),
+            codec: header.attributes & CODEC_BITS,
+            base_timestamp: header.base_timestamp,
+            n_records: header.count as usize,
             records: bytes.slice(HEADER_BYTES..),
             storable: None,
         })
@@ -211,21 +197,15 @@ impl RecordBatch {
         number: usize,
         n_headers: &mut usize,
     ) -> Parsed<NewRecord> {
-        let [_attributes, fields @ ..] = rest.bytes()?.unwrap_or_default() else {
-            return Err(MALFORMED);
-        };
-        let mut fields = Fields(fields);
-        let created_ms = self.base_timestamp.wrapping_add(fields.varint()?);
-        if fields.varint()? != number as i64 {
-            return Err("has the wrong offset");
-        }
-        let key = fields.bytes()?;
-        let value = fields.bytes()?;
-        let count = usize::try_from(fields.varint()?).map_err(|_| MALFORMED)?;
+        let RecordFields {
+            timestamp_delta, key, value, n_headers: count, headers: mut fields, ..
+        } = rest.record(Some(number as i64))?;
         *n_headers = n_headers.saturating_add(count);
         if *n_headers > MAX_HEADERS || count > fields.0.len() {
             return Err("has too many headers");
         }
+
+        let created_ms = self.base_timestamp.wrapping_add(timestamp_delta);
         let is_exact = u64::try_from(created_ms).is_ok_and(|ms| ms.checked_mul(1000).is_some());
         let headers = if count == 0 && is_exact && value.is_some() {
             Vec::new()
@@ -238,6 +218,7 @@ impl RecordBatch {
         if !fields.0.is_empty() {
             return Err(MALFORMED);
         }
+
         Ok(NewRecord {
             value: self.records.slice_ref(value.unwrap_or_default()),
             key: key.map(|key| self.records.slice_ref(key)),
@@ -257,9 +238,7 @@ fn decode_headers(
 ) -> Parsed<Vec<Header>> {
     let mut headers = Vec::with_capacity(count);
     for position in 0..count {
-        let name = str::from_utf8(fields.bytes()?.ok_or(MALFORMED)?);
-        let name = name.map_err(|_| "has a header whose name isn't UTF-8")?;
-        let value = fields.bytes()?;
+        let (name, value) = fields.text_header()?;
         if Reserved::is_reserved(name) {
             return Err("has a header whose name is reserved for proglog");
         }

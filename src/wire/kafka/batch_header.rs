@@ -1,10 +1,10 @@
-//! The header of a record batch: where its fields are, and how the server writes it for a fetch.
+//! The header of a record batch: where its fields are, how they are read, and how the server writes them for a fetch.
 
 use std::ops::Range;
 
 use bytes::{Buf, BufMut};
 
-use crate::log::{StoredFrame, extend_checksum};
+use crate::log::{BatchCodec, StoredFrame, extend_checksum};
 
 pub(super) const HEADER_BYTES: usize = 61;
 
@@ -15,6 +15,9 @@ pub(super) const LENGTH: Range<usize> = 8..12;
 pub(super) const MAGIC_AT: usize = 16;
 pub(super) const CHECKSUMMED_AT: usize = 21;
 
+/// The attributes that hold the number of the codec, which is 0 for none.
+pub(super) const CODEC_BITS: i16 = 0x07;
+
 /// The attribute of a batch whose records all have its greatest timestamp, as the time of their append.
 pub(super) const APPEND_TIME_BIT: i16 = 0x08;
 
@@ -22,16 +25,19 @@ pub(super) const APPEND_TIME_BIT: i16 = 0x08;
 pub(super) const TRANSACTIONAL_BIT: i16 = 0x10;
 pub(super) const CONTROL_BIT: i16 = 0x20;
 
-/// The header of a fetched batch.
+/// The header of a batch of format 2, without its length and checksum.
 pub(super) struct BatchHeader {
     pub(super) base_offset: u64,
     pub(super) attributes: i16,
+    /// The last offset, relative to the first. Compaction leaves both as they were, whichever records it removes.
     pub(super) last_delta: i32,
-    /// The timestamp to which those of the records are relative.
+    /// The timestamp to which those of the records are relative. After compaction this may be the delete horizon.
     pub(super) base_timestamp: i64,
     pub(super) max_timestamp: i64,
-    /// Both the id and the epoch of the producer; -1 for none.
-    pub(super) producer: i16,
+    /// This field and the next two are -1 if the producer isn't idempotent.
+    pub(super) producer_id: i64,
+    pub(super) producer_epoch: i16,
+    pub(super) base_sequence: i32,
     pub(super) count: i32,
 }
 
@@ -44,9 +50,51 @@ impl BatchHeader {
             last_delta: 0,
             base_timestamp,
             max_timestamp: i64::MIN,
-            producer: -1,
+            producer_id: -1,
+            producer_epoch: -1,
+            base_sequence: -1,
             count: 0,
         }
+    }
+
+    /// Reads the header at the start of `batch`, and checks nothing. Returns `None` if it is cut off.
+    #[inline(always)]
+    pub(super) fn read(batch: &[u8]) -> Option<BatchHeader> {
+        let header = batch.get(..HEADER_BYTES)?;
+        let rest = &mut &header[CHECKSUMMED_AT..];
+        Some(BatchHeader {
+            base_offset: u64::from_be_bytes(*header.first_chunk()?),
+            attributes: i16::from_be_bytes(take(rest)?),
+            last_delta: i32::from_be_bytes(take(rest)?),
+            base_timestamp: i64::from_be_bytes(take(rest)?),
+            max_timestamp: i64::from_be_bytes(take(rest)?),
+            producer_id: i64::from_be_bytes(take(rest)?),
+            producer_epoch: i16::from_be_bytes(take(rest)?),
+            base_sequence: i32::from_be_bytes(take(rest)?),
+            count: i32::from_be_bytes(take(rest)?),
+        })
+    }
+
+    /// Whether any of these attributes is set.
+    #[inline]
+    pub(super) const fn has(&self, attributes: i16) -> bool {
+        self.attributes & attributes != 0
+    }
+
+    /// Returns `None` if the batch is uncompressed, or its codec is unknown.
+    #[inline]
+    pub(super) fn codec(&self) -> Option<BatchCodec> {
+        BatchCodec::with_number((self.attributes & CODEC_BITS).cast_unsigned().into())
+    }
+
+    /// The producer's id and epoch, and the first sequence, if the producer is idempotent.
+    #[inline]
+    pub(super) fn producer(&self) -> Option<(i64, i16, i32)> {
+        (self.producer_id >= 0).then_some((
+            self.producer_id,
+            self.producer_epoch,
+            self.base_sequence,
+        ))
     }
 
     /// Counts the next record.
@@ -89,12 +137,29 @@ impl BatchHeader {
         header.put_i32(self.last_delta);
         header.put_i64(self.base_timestamp);
         header.put_i64(self.max_timestamp);
-        header.put_i64(self.producer.into());
-        header.put_i16(self.producer);
-        // No sequence.
-        header.put_i32(-1);
+        header.put_i64(self.producer_id);
+        header.put_i16(self.producer_epoch);
+        header.put_i32(self.base_sequence);
         header.put_i32(self.count);
     }
+}
+
+#[inline(always)]
+fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
+    rest.split_off(..N)?.try_into().ok()
+}
+
+/// The size of the batch that begins here, according to its length field; `None` if that is negative or cut off.
+#[inline]
+pub(super) fn declared_bytes(batch: &[u8]) -> Option<usize> {
+    Some(LENGTH.end + usize::try_from(batch.get(LENGTH)?.get_i32()).ok()?)
+}
+
+/// Verifies the checksum of a whole batch.
+#[inline]
+pub(super) fn has_valid_checksum(batch: &[u8]) -> bool {
+    batch[MAGIC_AT + 1..CHECKSUMMED_AT]
+        == extend_checksum(0, &batch[CHECKSUMMED_AT..]).to_be_bytes()
 }
 
 /// Sets the length and the checksum of a batch.
@@ -110,6 +175,6 @@ fn set_length_and_checksum(header: &mut [u8], batch_bytes: usize, checksum: u32)
 
 /// Takes the first of several batches that the server has written.
 pub(super) fn take_batch<'a>(batches: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let length = batches.get(LENGTH)?.get_u32();
-    batches.split_off(..LENGTH.end + length as usize)
+    let n_bytes = declared_bytes(batches)?;
+    batches.split_off(..n_bytes)
 }

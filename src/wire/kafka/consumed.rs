@@ -10,20 +10,15 @@ use std::ops::Range;
 
 use bytes::{Buf, Bytes};
 
-use super::batch_header::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT};
+use super::batch_header::{
+    APPEND_TIME_BIT, BatchHeader, CODEC_BITS, CONTROL_BIT, HEADER_BYTES, MAGIC_AT,
+    TRANSACTIONAL_BIT, declared_bytes, has_valid_checksum,
+};
 use super::compression::{decompress, decompress_as_stored};
 use super::error_code::MESSAGE_TOO_LARGE;
 use super::framing;
-use crate::log::kafka_fields::Fields;
-use crate::log::{BatchCodec, StorableRecords, extend_checksum};
-
-/// A batch begins with its base offset and its length, which doesn't count these two fields.
-const PREFIX_BYTES: usize = 12;
-
-const CODEC_BITS: i16 = 0x07;
-const APPEND_TIME_BIT: i16 = 0x08;
-const TRANSACTIONAL_BIT: i16 = 0x10;
-const CONTROL_BIT: i16 = 0x20;
+use crate::log::kafka_fields::{Fields, RecordFields};
+use crate::log::{BatchCodec, StorableRecords};
 
 /// A transaction whose batches a consumer has to drop, from this offset up to its producer's next abort marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +85,7 @@ impl ConsumedBatches {
         if self.rest[MAGIC_AT] < 2 {
             return Err(Defect::OldFormat);
         }
-        let length = usize::try_from((&self.rest[8..]).get_i32()).unwrap_or(0) + PREFIX_BYTES;
+        let length = declared_bytes(&self.rest).unwrap_or(0);
         if self.rest[MAGIC_AT] > 2 || length < HEADER_BYTES || base_offset < self.previous_end {
             return Err(corrupt("its header is malformed"));
         }
@@ -104,30 +99,33 @@ impl ConsumedBatches {
         let bytes = self.rest.split_to(length);
         let header = BatchHeader::check(&bytes)?;
         let batch = self.consume(&header, &bytes)?;
-        self.previous_end = header.offsets.end;
-        self.wanted.start = header.offsets.end.clamp(self.wanted.start, self.wanted.end);
+        self.previous_end = header.offsets().end;
+        self.wanted.start = header.offsets().end.clamp(self.wanted.start, self.wanted.end);
         Ok(Some(batch))
     }
 
     /// Follows the transactions as Java's consumer does, and leaves only committed records in the batch.
     fn consume(&mut self, header: &BatchHeader, bytes: &Bytes) -> Result<ConsumedBatch, Defect> {
-        let last_offset = (header.offsets.end - 1).cast_signed();
+        let last_offset = (header.offsets().end - 1).cast_signed();
         while let Some(begun) = self.aborted.pop_if(|it| it.first_offset <= last_offset) {
             self.aborting.insert(begun.producer);
         }
+
         let mut batch = ConsumedBatch {
-            codec: BatchCodec::with_number((header.attributes & CODEC_BITS) as u64),
+            codec: header.codec(),
             n_present: header.n_present(&self.wanted),
-            base_offset: header.offsets.start,
+            base_offset: header.base_offset,
             base_timestamp: header.base_timestamp,
             append_time: header.has(APPEND_TIME_BIT).then_some(header.max_timestamp),
             records: Bytes::new(),
             compressed: None,
         };
-        let is_aborted = header.has(TRANSACTIONAL_BIT) && self.aborting.contains(&header.producer);
-        if header.n_records == 0 || (is_aborted && !header.has(CONTROL_BIT)) {
+        let is_aborted =
+            header.has(TRANSACTIONAL_BIT) && self.aborting.contains(&header.producer_id);
+        if header.count == 0 || (is_aborted && !header.has(CONTROL_BIT)) {
             return Ok(batch);
         }
+
         let sent = bytes.slice(HEADER_BYTES..);
         if let Some(codec) = batch.codec
             && header.is_taken_whole(&self.wanted)
@@ -138,14 +136,16 @@ impl ConsumedBatches {
         } else {
             batch.records = header.decompress(sent, self.max_batch_bytes)?;
         }
+
         let kept = batch.validate(header, &self.wanted);
         let (kept, n_present) = kept.ok_or_else(|| corrupt("its records are malformed"))?;
         if !header.has(CONTROL_BIT) {
             return Ok(ConsumedBatch { records: batch.records.slice(kept), n_present, ..batch });
         }
+
         // A marker's key has a version and a type, and type 0 is an abort.
         if matches!(batch.records().next().and_then(|marker| marker.key), Some([_, _, 0, 0, ..])) {
-            self.aborting.remove(&header.producer);
+            self.aborting.remove(&header.producer_id);
         }
         Ok(ConsumedBatch { records: Bytes::new(), ..batch })
     }
@@ -169,54 +169,36 @@ impl Iterator for ConsumedBatches {
     }
 }
 
-struct BatchHeader {
-    /// Compaction leaves this range as it was, whichever records it removes.
-    offsets: Range<u64>,
-    attributes: i16,
-    /// What the records' times are relative to. After compaction this may be the batch's delete horizon.
-    base_timestamp: i64,
-    max_timestamp: i64,
-    producer: i64,
-    n_records: usize,
-}
-
+/// A consumer's rules for a header.
 impl BatchHeader {
-    /// Verifies the checksum of a whole batch, and reads its header.
+    /// Verifies the checksum of a whole batch whose base offset isn't negative, and reads its header.
     fn check(batch: &[u8]) -> Result<BatchHeader, Defect> {
-        let base_offset = (&batch[..]).get_i64();
-        let mut fields = &batch[MAGIC_AT + 1..HEADER_BYTES];
-        if fields.get_u32() != extend_checksum(0, &batch[CHECKSUMMED_AT..]) {
+        if !has_valid_checksum(batch) {
             return Err(corrupt("its checksum is wrong"));
         }
-        let attributes = fields.get_i16();
-        let n_offsets = i64::from(fields.get_i32()) + 1;
-        let base_timestamp = fields.get_i64();
-        let max_timestamp = fields.get_i64();
-        let producer = fields.get_i64();
-        let _epoch_and_sequence = (fields.get_i16(), fields.get_i32());
-        let end = base_offset.checked_add(n_offsets).filter(|end| *end > base_offset);
-        let (Some(end), Ok(n_records)) = (end, fields.get_i32().try_into()) else {
-            return Err(corrupt("its header is malformed"));
+        let is_valid = |header: &BatchHeader| {
+            header.count >= 0
+                && header.last_delta >= 0
+                && i64::try_from(header.offsets().end).is_ok()
         };
-        let offsets = base_offset.cast_unsigned()..end.cast_unsigned();
-        Ok(BatchHeader { offsets, attributes, base_timestamp, max_timestamp, producer, n_records })
+        BatchHeader::read(batch).filter(is_valid).ok_or_else(|| corrupt("its header is malformed"))
     }
 
-    const fn has(&self, attribute: i16) -> bool {
-        self.attributes & attribute != 0
+    const fn offsets(&self) -> Range<u64> {
+        self.base_offset..self.base_offset + self.last_delta as u64 + 1
     }
 
     /// How many of the wanted offsets have a record, as far as the header tells. It doesn't if any record is missing.
     fn n_present(&self, wanted: &Range<u64>) -> u64 {
-        let Range { start, end } = self.offsets;
-        let is_whole = self.n_records as u64 == end - start;
+        let Range { start, end } = self.offsets();
+        let is_whole = self.count as u64 == end - start;
         if is_whole { end.min(wanted.end).saturating_sub(start.max(wanted.start)) } else { 0 }
     }
 
     /// Whether each of the batch's offsets is wanted and has a record, and the codec is its only attribute. The other
     /// attributes mark transactions, `LogAppendTime` and compaction.
     fn is_taken_whole(&self, wanted: &Range<u64>) -> bool {
-        !self.has(!CODEC_BITS) && self.n_present(wanted) == self.offsets.end - self.offsets.start
+        !self.has(!CODEC_BITS) && self.n_present(wanted) == self.last_delta as u64 + 1
     }
 
     fn decompress(&self, records: Bytes, max_bytes: usize) -> Result<Bytes, Defect> {
@@ -275,13 +257,13 @@ impl ConsumedBatch {
     /// Checks all records, and returns where the bytes of the wanted ones are, and how many those are.
     fn validate(&self, header: &BatchHeader, wanted: &Range<u64>) -> Option<(Range<usize>, u64)> {
         let mut rest = Fields(&self.records);
-        let mut free_offsets = header.offsets.clone();
+        let mut free_offsets = header.offsets();
         let mut kept = 0..0;
         let mut n_kept = 0;
-        for _ in 0..header.n_records {
+        for _ in 0..header.count {
             let ConsumedRecord { offset, mut headers, .. } = self.decode(&mut rest)?;
             let n_headers = headers.len();
-            let has_headers = headers.by_ref().count() == n_headers && headers.rest.is_empty();
+            let has_headers = headers.by_ref().count() == n_headers && headers.rest.0.is_empty();
             if !has_headers || !free_offsets.contains(&offset) {
                 return None;
             }
@@ -299,19 +281,15 @@ impl ConsumedBatch {
 
     /// Decodes the next record, up to its headers.
     fn decode<'a>(&self, rest: &mut Fields<'a>) -> Option<ConsumedRecord<'a>> {
-        let (_attributes, fields) = rest.bytes().ok()??.split_first()?;
-        let mut fields = Fields(fields);
-        let created_ms = self.base_timestamp.wrapping_add(fields.varint().ok()?);
-        let offset = self.base_offset.checked_add_signed(fields.varint().ok()?)?;
-        let key = fields.bytes().ok()?;
-        let value = fields.bytes().ok()?;
-        let n_left = usize::try_from(fields.varint().ok()?).ok()?;
+        let RecordFields { timestamp_delta, offset_delta, key, value, n_headers, headers, .. } =
+            rest.record(None).ok()?;
+        let created_ms = self.base_timestamp.wrapping_add(timestamp_delta);
         Some(ConsumedRecord {
-            offset,
+            offset: self.base_offset.checked_add_signed(offset_delta)?,
             timestamp_ms: self.append_time.unwrap_or(created_ms),
             key,
             value,
-            headers: ConsumedHeaders { n_left, rest: fields.0 },
+            headers: ConsumedHeaders { n_left: n_headers, rest: headers },
         })
     }
 }
@@ -331,7 +309,7 @@ pub(crate) struct ConsumedRecord<'a> {
 #[derive(Clone, Debug)]
 pub(crate) struct ConsumedHeaders<'a> {
     n_left: usize,
-    rest: &'a [u8],
+    rest: Fields<'a>,
 }
 
 impl<'a> Iterator for ConsumedHeaders<'a> {
@@ -339,10 +317,7 @@ impl<'a> Iterator for ConsumedHeaders<'a> {
 
     fn next(&mut self) -> Option<Self::Item> {
         self.n_left = self.n_left.checked_sub(1)?;
-        let mut fields = Fields(self.rest);
-        let header = (fields.bytes().ok()??, fields.bytes().ok()?);
-        self.rest = fields.0;
-        Some(header)
+        self.rest.header().ok()
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {

@@ -303,7 +303,11 @@ pub(crate) fn abort_marker(offset: u64) -> Vec<u8> {
     // No headers.
     batch.varint(0);
     let attributes = TRANSACTIONAL_BIT | CONTROL_BIT;
-    let mut header = BatchHeader { producer: 0, ..BatchHeader::new(offset, -1, attributes) };
+    let mut header = BatchHeader {
+        producer_id: 0,
+        producer_epoch: 0,
+        ..BatchHeader::new(offset, -1, attributes)
+    };
     header.add(offset, -1);
     header.write_to(&mut batch);
     batch

@@ -6,7 +6,7 @@
 use std::io::Write;
 
 use crate::log::base::format::headers::Header;
-use crate::log::base::format::kafka_fields::{Fields, MALFORMED, Parsed};
+use crate::log::base::format::kafka_fields::{Fields, MALFORMED, Parsed, RecordFields};
 use crate::log::base::format::record::NewRecord;
 use crate::log::base::format::reserved_headers::{CREATED_MS, Reserved};
 
@@ -22,7 +22,7 @@ pub(in crate::log) struct Place {
 
 /// The unread records of a batch in Kafka's encoding, and totals of those that were read.
 pub(super) struct KafkaRecords<'a> {
-    rest: Fields<'a>,
+    rest: Fields<'a, true>,
     /// The position in the batch's records at which `rest` ends.
     end: usize,
     base_timestamp_ms: u64,
@@ -95,24 +95,32 @@ impl<'a> KafkaRecords<'a> {
 
     #[inline(always)]
     fn next_without_headers(&mut self) -> Parsed<NewRecord<'a>> {
-        let Some([0, fields @ ..]) = bytes(&mut self.rest)? else { return Err(MALFORMED) };
-        let fields = &mut Fields(fields);
-        let timestamp_ms =
-            self.base_timestamp_ms.checked_add_signed(varint(fields)?).ok_or(MALFORMED)?;
-        let timestamp_us = Some(timestamp_ms.checked_mul(1000).ok_or(MALFORMED)?);
-        if varint(fields)? != self.n_records.cast_signed() {
+        let record = self.rest.record(Some(self.n_records.cast_signed()));
+        let Ok(RecordFields {
+            attributes: 0,
+            timestamp_delta,
+            key,
+            value,
+            n_headers,
+            mut headers,
+            ..
+        }) = record
+        else {
             return Err(MALFORMED);
-        }
-        let key = self.content(fields)?;
-        let value = self.content(fields)?;
-        let n_headers = usize::try_from(varint(fields)?).map_err(|_| MALFORMED)?;
+        };
+        let timestamp_ms =
+            self.base_timestamp_ms.checked_add_signed(timestamp_delta).ok_or(MALFORMED)?;
+        let timestamp_us = Some(timestamp_ms.checked_mul(1000).ok_or(MALFORMED)?);
+
         self.n_headers = 0;
         if n_headers > 0 || value.is_none() {
-            self.read_headers(fields, n_headers, value.is_none())?;
+            self.read_headers(&mut headers, n_headers, value.is_none())?;
         }
-        if !fields.0.is_empty() {
+        if !headers.0.is_empty() {
             return Err(MALFORMED);
         }
+
+        self.content_bytes += length_of(key) + length_of(value);
         self.n_records += 1;
         self.max_timestamp_ms = self.max_timestamp_ms.max(timestamp_ms);
         Ok(NewRecord { key, timestamp_us, ..NewRecord::new(value.unwrap_or_default()) })
@@ -120,15 +128,14 @@ impl<'a> KafkaRecords<'a> {
 
     fn read_headers(
         &mut self,
-        fields: &mut Fields<'a>,
+        fields: &mut Fields<'a, true>,
         n_headers: usize,
         is_value_null: bool,
     ) -> Parsed<()> {
         let mut reserved = Reserved { is_value_null, ..Reserved::default() };
         for position in 0..n_headers {
-            let name =
-                str::from_utf8(self.content(fields)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)?;
-            let value = self.content(fields)?;
+            let (name, value) = fields.text_header().map_err(|_| MALFORMED)?;
+            self.content_bytes += name.len() as u64 + length_of(value);
             if value.is_none() {
                 reserved.null_headers.push(position);
             }
@@ -159,45 +166,9 @@ impl<'a> KafkaRecords<'a> {
         value.clone_into(&mut header.value);
         self.n_headers += 1;
     }
-
-    /// Reads a key, a value or a part of a header, and counts its bytes.
-    #[inline(always)]
-    fn content(&mut self, fields: &mut Fields<'a>) -> Parsed<Option<&'a [u8]>> {
-        let bytes = bytes(fields)?;
-        self.content_bytes += bytes.map_or(0, <[u8]>::len) as u64;
-        Ok(bytes)
-    }
-}
-
-/// Like [`Fields::bytes`], if the length has its shortest form.
-#[inline(always)]
-fn bytes<'a>(fields: &mut Fields<'a>) -> Parsed<Option<&'a [u8]>> {
-    let length = match varint(fields)? {
-        -1 => return Ok(None),
-        length => usize::try_from(length).map_err(|_| MALFORMED)?,
-    };
-    fields.0.split_off(..length).map(Some).ok_or(MALFORMED)
-}
-
-/// Like [`Fields::varint`], if the number has its shortest form.
-#[inline(always)]
-fn varint(fields: &mut Fields<'_>) -> Parsed<i64> {
-    // Nearly all numbers of a record take one or two bytes.
-    let (zigzag, rest) = match fields.0 {
-        [low @ 0..0x80, rest @ ..] => (i64::from(*low), rest),
-        [low, high @ 1..0x80, rest @ ..] => (i64::from(low & 0x7F) | (i64::from(*high) << 7), rest),
-        _ => return long_varint(fields),
-    };
-    fields.0 = rest;
-    Ok((zigzag >> 1) ^ -(zigzag & 1))
 }
 
 #[inline(always)]
-fn long_varint(fields: &mut Fields<'_>) -> Parsed<i64> {
-    let before = fields.0;
-    let number = fields.varint()?;
-    match before[..before.len() - fields.0.len()] {
-        [_, .., 0] | [_, _, _, _, _, _, _, _, _, 2..=0xFF] => Err(MALFORMED),
-        _ => Ok(number),
-    }
+fn length_of(bytes: Option<&[u8]>) -> u64 {
+    bytes.map_or(0, <[u8]>::len) as u64
 }
