@@ -6,11 +6,7 @@
 use std::time::Duration;
 
 use super::new_record::NewRecord;
-use crate::log::{Reserved, TimeRules};
-
-/// How far in the future a timestamp may be, and still become the record's time in the log. Times never decrease in a
-/// log, so a later one would become the time of all records that follow, and keep retention from removing them.
-const MAX_STORED_AHEAD: Duration = Duration::from_secs(3600);
+use crate::log::{MAX_TIME_AHEAD, Reserved, TimeRules};
 
 /// A timestamp that is further in the future than a limit allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +35,7 @@ impl NewRecord {
         now_us: u64,
     ) -> Result<(), TooFarAhead> {
         self.check_time(max_ahead, now_us)?;
-        if self.check_time(MAX_STORED_AHEAD, now_us).is_err() {
+        if self.check_time(MAX_TIME_AHEAD, now_us).is_err() {
             self.keep_time_in_header();
             self.timestamp_us = None;
         }
@@ -50,7 +46,7 @@ impl NewRecord {
     #[inline]
     pub(crate) fn kept_time(&self, rules: TimeRules, now_us: u64) -> Option<u64> {
         let is_too_far =
-            rules.max_ahead.is_some() && self.check_time(MAX_STORED_AHEAD, now_us).is_err();
+            rules.max_ahead.is_some() && self.check_time(MAX_TIME_AHEAD, now_us).is_err();
         if rules.is_append_time || is_too_far { None } else { self.timestamp_us }
     }
 
@@ -59,7 +55,7 @@ impl NewRecord {
         if rules.is_append_time {
             return self.timestamp_us.is_none() && !Reserved::has_created_ms(&self.headers);
         }
-        let is_near = |max: Duration| self.check_time(max.min(MAX_STORED_AHEAD), now_us).is_ok();
+        let is_near = |max: Duration| self.check_time(max.min(MAX_TIME_AHEAD), now_us).is_ok();
         rules.max_ahead.is_none_or(is_near)
     }
 

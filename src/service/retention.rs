@@ -15,7 +15,7 @@ pub(super) mod size;
 
 use std::time::Duration;
 
-use crate::log::{LogSettings, Offset, UnsafeRemoval, check_removal};
+use crate::log::{LogSettings, Offset, UnsafeRemoval, check_removal, max_segment_age};
 
 /// How much of a log is kept. Without a limit, records are kept forever.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl Retention {
     /// Whether the active segment is to be sealed. Records without a time are older than all that have one.
     fn is_due_for_sealing(&self, oldest_us: Option<u64>, now_us: u64) -> bool {
         let age = Duration::from_micros(now_us.saturating_sub(oldest_us.unwrap_or(0)));
-        self.max_age.is_some_and(|max_age| age > max_age / 4)
+        self.max_age.is_some_and(|max_age| age > max_segment_age(max_age))
     }
 
     /// The time between two checks. For a limit of age, a tenth of it will do; a log with a limit of size is checked

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::log::base::types::{LogError, Offset};
+use crate::log::base::types::{LogError, Offset, max_segment_age};
 use crate::log::catalog::{Catalog, LogEntry, LogSettings};
 use crate::log::log::Log;
 use crate::log::segment::pack::writer::PackLayout;
@@ -48,7 +48,7 @@ impl LogSettings {
             memory_bytes,
             // Retention removes only whole packs.
             merge_bytes: self.retain_bytes.map_or(u64::MAX, |bytes| bytes / 4),
-            merge_age: self.retain_age.filter(is_limited).map(|age| age / 4),
+            merge_age: self.retain_age.filter(is_limited).map(max_segment_age),
             ..PackOptions::default()
         }
     }

@@ -12,8 +12,7 @@
 
 use std::time::Duration;
 
-/// The largest difference between clocks that is ignored.
-const TOLERANCE: Duration = Duration::from_secs(3600);
+use crate::log::MAX_TIME_AHEAD;
 
 /// The machine's clocks at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -58,13 +57,13 @@ impl Clock {
         newest_us: Option<u64>,
     ) -> (Option<u64>, Option<ClockAnomaly>) {
         let wall_us = reading.wall_us;
-        if newest_us.is_some_and(|newest_us| newest_us > later(wall_us, TOLERANCE)) {
+        if newest_us.is_some_and(|newest_us| newest_us > later(wall_us, MAX_TIME_AHEAD)) {
             self.trusted = None;
             return (None, Some(ClockAnomaly::Behind));
         }
         let trusted = *self.trusted.get_or_insert(reading);
         let passed = reading.running.saturating_sub(trusted.running);
-        let latest_us = later(later(trusted.wall_us, passed), TOLERANCE);
+        let latest_us = later(later(trusted.wall_us, passed), MAX_TIME_AHEAD);
         (Some(wall_us.min(latest_us)), (wall_us > latest_us).then_some(ClockAnomaly::Ahead))
     }
 }

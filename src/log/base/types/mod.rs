@@ -14,6 +14,7 @@ mod producer_error;
 mod recovery;
 mod removal_check;
 mod stopwatch;
+mod time_limits;
 mod transaction_error;
 
 pub use catalog_error::CatalogError;
@@ -32,4 +33,6 @@ pub use producer_error::ProducerError;
 pub use recovery::{Recovery, TornTail};
 pub(crate) use removal_check::{UnsafeRemoval, check_removal};
 pub(in crate::log) use stopwatch::{SPANS, Stopwatch};
+pub(in crate::log) use time_limits::MAX_TIME_AHEAD_US;
+pub(crate) use time_limits::{MAX_TIME_AHEAD, max_segment_age};
 pub use transaction_error::TransactionError;

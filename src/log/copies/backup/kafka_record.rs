@@ -7,11 +7,7 @@ use crate::log::base::format::headers::Header;
 use crate::log::base::format::record::{NewRecord, RecordRef};
 use crate::log::base::format::reserved_headers::{MAX_CREATED_BYTES, Reserved};
 use crate::log::base::format::stored_batch::StorableRecords;
-use crate::log::base::types::Offset;
-
-/// A producer's timestamp that lies further ahead doesn't become the log's time. Timestamps in a log never decrease, so
-/// one such record would keep retention from removing any later one.
-const MAX_AHEAD_US: u64 = 3600 * 1_000_000;
+use crate::log::base::types::{MAX_TIME_AHEAD_US, Offset};
 
 /// A record as a Kafka consumer sees it. `H` iterates over the names and values of its headers.
 #[derive(Clone, Debug)]
@@ -85,7 +81,7 @@ impl Encoder {
     ) -> Result<(), Unstorable> {
         let created_us =
             u64::try_from(record.timestamp_ms).ok().and_then(|ms| ms.checked_mul(1000));
-        let plausible_us = created_us.filter(|time| *time <= self.now_us + MAX_AHEAD_US);
+        let plausible_us = created_us.filter(|time| *time <= self.now_us + MAX_TIME_AHEAD_US);
         let time_us = plausible_us.unwrap_or(self.now_us).max(self.time_us);
         let reserved = Reserved {
             null_headers: self.set_headers(record.headers)?,
@@ -110,7 +106,7 @@ impl Encoder {
     pub(super) fn accepts_whole(&self, offset: Offset, records: &StorableRecords) -> bool {
         // The limit has to leave room for the header with a record's own time.
         let max_content_bytes = self.max_record_bytes.saturating_sub(MAX_CREATED_BYTES);
-        records.max_timestamp_us() <= self.now_us + MAX_AHEAD_US
+        records.max_timestamp_us() <= self.now_us + MAX_TIME_AHEAD_US
             && records.check_append(offset, max_content_bytes).is_ok()
     }
 

@@ -4,18 +4,17 @@
 //! The rules here rely only on what docs/retention.md promises, and keep more where they are in doubt.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use super::chunk::ChunkHead;
 use super::source::{ChunkReader, SourceLog};
 use crate::log::base::format::pack::ONLY_GAPS;
-use crate::log::base::types::{LogError, Offset};
+use crate::log::base::types::{LogError, MAX_TIME_AHEAD_US, Offset, max_segment_age};
+use crate::log::catalog::max_segment_bytes;
 use crate::log::copies::bucket::PackBuilder;
 use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::reading::frames::Frames;
-
-/// A server removes nothing by age from a log whose newest record is this far in the future.
-const MAX_AHEAD_US: u64 = 3600 * 1_000_000;
 
 /// Sizes are measured backwards, in steps of about this many bytes of frames. Smaller steps would compress worse than
 /// the server's blocks do.
@@ -43,7 +42,7 @@ struct Size {
 
 /// A limit together with the segment by which a log may exceed it.
 fn with_one_segment(limit: u64) -> u64 {
-    limit.saturating_add((limit / 16).max(1 << 20))
+    limit.saturating_add(max_segment_bytes(Some(limit)))
 }
 
 impl SourceLog {
@@ -93,13 +92,14 @@ impl ChunkReader<'_> {
         server: &ServerRetention,
     ) -> Result<Offset, LogError> {
         let Some(max_age_us) = server.max_age_us else { return Ok(first) };
-        // A server removes whole segments, so a record can stay a quarter longer than its limit.
-        let oldest_us = server.now_us.saturating_sub(max_age_us.saturating_add(max_age_us / 4));
+        let overshoot_us = max_segment_age(Duration::from_micros(max_age_us)).as_micros() as u64;
+        let oldest_us = server.now_us.saturating_sub(max_age_us.saturating_add(overshoot_us));
         if self.log.restored.oldest_us.is_none_or(|first_us| first_us >= oldest_us) {
             return Ok(first);
         }
         let end = self.end_of_older(first, oldest_us)?;
-        let end_of_present = self.end_of_older(end, server.now_us + MAX_AHEAD_US)?;
+        // A server removes nothing by age from a log whose newest record is too far in the future.
+        let end_of_present = self.end_of_older(end, server.now_us + MAX_TIME_AHEAD_US)?;
         Ok(if self.first_time_from(end_of_present)?.is_some() { first } else { end })
     }
 

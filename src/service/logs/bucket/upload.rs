@@ -19,7 +19,9 @@ use super::served::ServedBucket;
 use crate::log::copies::bucket::{
     BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
 };
-use crate::log::{LogError, LogId, LogName, ONLY_GAPS, ObjectId, Offset, max_segment_bytes};
+use crate::log::{
+    LogError, LogId, LogName, ONLY_GAPS, ObjectId, Offset, max_segment_age, max_segment_bytes,
+};
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
 
@@ -345,7 +347,7 @@ impl<'a> Upload<'a> {
         let max_age = self.logs.backend.default_retention().with(&log.entry.settings).max_age;
         let is_young = |pack: &StoredPack| {
             let age = Duration::from_micros(now_us().saturating_sub(pack.info.first_timestamp_us));
-            max_age.is_none_or(|max_age| age <= max_age / 4)
+            max_age.is_none_or(|max_age| age <= max_segment_age(max_age))
         };
         let is_absorbed = |pack: &&StoredPack| {
             let is_small = pack.info.frame_bytes < 2 * n_bytes;
