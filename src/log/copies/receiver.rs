@@ -194,6 +194,7 @@ impl Receiver {
                 self.end_pack()?;
             }
         }
+
         let mut pack = match self.pack.take() {
             Some(pack) => pack,
             None => self.log.begin_pack(compresses, frames.compacted_to, self.layout)?,

@@ -58,11 +58,13 @@ impl CatalogReader {
         if settled.is_empty() {
             return Ok(());
         }
+
         self.file.update(|catalog| {
             for (log, _, outcomes) in &settled {
                 catalog.put_numbers(&log.name, outcomes.numbers().clone());
             }
         })?;
+
         let n_aborted = |(log, _, outcomes): &(&LogEntry, _, Outcomes)| {
             outcomes.numbers().n_aborts() - log.numbers.n_aborts()
         };
@@ -74,6 +76,7 @@ impl CatalogReader {
                 "transactions that the backup's catalog hadn't decided were aborted"
             );
         }
+
         settled.into_iter().try_for_each(|(_, dir, outcomes)| unmark(outcomes, &dir))
     }
 }

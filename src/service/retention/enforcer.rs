@@ -115,6 +115,7 @@ impl RetentionEnforcer {
         if self.last_check.is_some_and(is_recent) && keep_from.for_size <= self.last_for_size {
             return;
         }
+
         self.last_for_size = keep_from.for_size;
         let before = active();
         let reading = ClockReading { wall_us: now_us(), running: self.started.elapsed() };
@@ -122,6 +123,7 @@ impl RetentionEnforcer {
         // A segment that this check has started is no reason for another one.
         let base = if matches!(checked, Ok(true)) { active() } else { before };
         self.last_check = Some((Instant::now(), retention, base));
+
         match checked {
             // The log is being closed or deleted, the leader has changed, or the failure has been reported already.
             Ok(_)
@@ -163,6 +165,7 @@ impl RetentionEnforcer {
             segments = log.segments();
             self.look_up_times(log, &segments)?;
         }
+
         let facts = |segment: &SegmentInfo| SegmentFacts {
             next: segment.next_offset,
             bytes: segment.store_bytes + segment.index_bytes,
@@ -173,6 +176,7 @@ impl RetentionEnforcer {
         let stable = stable.last();
         let start_for = |for_size| retention.new_start(&kept, now_us, for_size).min(stable);
         let check = |start| retention.check_start(&kept, now_us, start);
+
         let mut new_start = start_for(keep_from.for_size);
         let failure = new_start.and_then(|start| check(start).err());
         self.n_failed_checks = if failure.is_some() { self.n_failed_checks + 1 } else { 0 };
@@ -188,6 +192,7 @@ impl RetentionEnforcer {
             // The limit of age still applies if only that of size is at fault.
             new_start = start_for(Offset(0)).filter(|start| check(*start).is_ok());
         }
+
         if let Some(new_start) = new_start {
             let lowest = log.truncate_before(new_start)?;
             self.removed_to = lowest;

@@ -15,7 +15,7 @@ pub(crate) const MIN_BYTES: usize = 512;
 /// The size of a block of snappy, and of the sample that decides whether gzip is tried.
 const BLOCK_BYTES: usize = 32 << 10;
 
-/// Compresses each of these batches that is plain, and gains from it.
+/// Compresses each of these batches that is uncompressed, and gains from it.
 pub(crate) fn compress_batches(codec: BatchCodec, mut batches: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     while let Some(batch) = take_batch(&mut batches) {
@@ -36,7 +36,7 @@ pub(crate) fn compress_batches(codec: BatchCodec, mut batches: &[u8]) -> Vec<u8>
     out
 }
 
-/// Returns `None` if the records should be sent plain, because compressing them saves less than a sixteenth.
+/// Returns `None` if the records should be sent as they are, because compressing them saves less than a sixteenth.
 fn compress(codec: BatchCodec, records: &[u8]) -> Option<Vec<u8>> {
     if records.len() < MIN_BYTES {
         return None;

@@ -52,6 +52,7 @@ impl Request {
             Some(api) if api.versions().contains(&header.version) => api,
             Some(_) => return Err(Malformed("this version of the API isn't offered")),
         };
+
         r.begin_body(api.is_flexible(header.version))?;
         Ok(Request::Other(match api {
             ApiKey::ApiVersions => return Ok(api_versions(r)),

@@ -58,7 +58,7 @@ impl<'a> FetchedRecord<'a> {
     }
 }
 
-/// Counts the plain headers of a record, and decodes the reserved ones. Only the latter need an allocation.
+/// Counts the ordinary headers of a record, and decodes the reserved ones. Only the latter need an allocation.
 fn split_headers(record: &RecordRef<'_>) -> (usize, Reserved) {
     match (1..).zip(record.headers.iter()).last() {
         Some((n_headers, (name, _))) if !Reserved::is_reserved(name) => {

@@ -76,6 +76,7 @@ fn is_one_zstd_frame(bytes: &[u8], plain_bytes: usize) -> Option<bool> {
         2 => u32::from_le_bytes(take(&mut rest)?).into(),
         _ => u64::from_le_bytes(take(&mut rest)?),
     };
+
     loop {
         let [low, middle, high] = take(&mut rest)?;
         let header = u32::from_le_bytes([low, middle, high, 0]);
@@ -85,6 +86,7 @@ fn is_one_zstd_frame(bytes: &[u8], plain_bytes: usize) -> Option<bool> {
             break;
         }
     }
+
     let checksum_bytes = if flags & 0x04 == 0 { 0 } else { 4 };
     let has_no_dictionary_or_reserved_bit = flags & 0x0B == 0;
     Some(

@@ -106,6 +106,7 @@ impl PackHead {
             (Some(_), true) => KIND_COUNTED_COMPRESSED_HEAD,
         };
         message.number(1, kind);
+
         let numbers = [
             self.base.0,
             self.end.0,

@@ -3,7 +3,7 @@
 //!
 //! Reserved headers are ordinary headers at the end of a record, so every version and every interface keeps them.
 //!
-//! Invariant: only the exact bytes that [`Reserved::append_to`] writes have a meaning. Any others stay plain headers.
+//! Invariant: only the exact bytes that [`Reserved::append_to`] writes have a meaning. Others stay ordinary headers.
 
 use super::headers::Header;
 use super::record::{NewRecord, RecordRef};
@@ -67,7 +67,7 @@ impl Reserved {
         self.null_headers.binary_search(&position).is_ok()
     }
 
-    /// Adds the reserved headers after the plain ones.
+    /// Adds the reserved headers after the ordinary ones.
     pub(crate) fn append_to(&self, headers: &mut Vec<Header>) {
         let mut add = |name: &str, text: String| {
             headers.reserve_exact(1);

@@ -3,8 +3,8 @@
 //!
 //! The frame *expands* to exactly the frames that its records would have had one by one. Readers get those.
 //!
-//! A *uncompressed batch* is a stored batch without a codec, so its "compressed" records are the plain ones. Its frame
-//! lists `sections`, with which a reader needs only a part of it.
+//! An *uncompressed batch* is a stored batch without a codec, so its "compressed" bytes are the records themselves. Its
+//! frame lists `sections`, with which a reader needs only a part of it.
 //!
 //! Invariants
 //! - Nothing is decompressed before the checksum of the frame was verified.
@@ -313,6 +313,7 @@ fn read_fields<'a>(
         Some(id) => Some(ProducerStamp::from_fields(id, message.number(12)?).ok_or(MALFORMED)?),
         None => None,
     };
+
     let batch = message.message(13, |message| {
         let codec = match message.number(1)? {
             0 => None,
@@ -343,6 +344,7 @@ fn read_fields<'a>(
         })
     })?;
     let batch = batch.ok_or(MALFORMED)?;
+
     let summary = &batch.summary;
     let sections = Sections { table: table.unwrap_or_default() };
     let has_right_table = match summary.codec {

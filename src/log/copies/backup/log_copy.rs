@@ -194,6 +194,7 @@ impl LogCopy {
     ) -> Result<(), LogError> {
         self.receiver.end_pack()?;
         let log = self.log();
+
         // `finish` may have to cut the log at `marked_at`, so a segment has to begin there. Deleted offsets stay
         // unmerged, since only an empty pack shows which of them were never copied.
         if let Some(start) = self.merge_from {
@@ -202,11 +203,13 @@ impl LogCopy {
                 self.receiver.layout,
             )?;
         }
+
         let settings = entry.settings;
         let mut options =
             settings.pack_options(self.receiver.compresses, None, DEFAULT_COMPACT_MEMORY_BYTES);
         options.layout = self.receiver.layout;
         options.compact &= may_compact && self.is_whole();
+
         let status = log.pack_status();
         if options.compact {
             log.seal()?;
@@ -217,6 +220,7 @@ impl LogCopy {
         } else if !options.compress || status.uncompressed_bytes == 0 {
             return Ok(());
         }
+
         let mut progress =
             |_| if is_stopped() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
         log.pack_with(&options, &mut progress).map(drop)

@@ -71,12 +71,14 @@ impl SourceOutcomes {
         let catalog =
             checkpoint.as_ref().map_or_else(|| reader.load(), |it| Ok(it.catalog.clone()))?;
         let numbers = &catalog.find(&log.name, Some(log.id))?.numbers;
+
         let dir = folder.log_dir(&log.name, log.id);
         let file = Outcomes::load(&dir)?.unwrap_or_default();
         if !file.covers(numbers) {
             let path = dir.path.join(OUTCOMES_FILE);
             return Err(LogError::OutcomesDamaged { path, reason: "it is missing or outdated" });
         }
+
         let mut source = SourceOutcomes::new(file.with_numbers(numbers, end), &log.numbers, end);
         // A node has the aborts since its checkpoint only in memory. A copy that went beyond one of them without
         // knowing it would see no gap once another node has dropped it.
@@ -197,6 +199,7 @@ impl LogCopy {
         if theirs.is_unused() {
             return Ok(0);
         }
+
         let own = &self.outcomes;
         let offsets = self.offsets();
         let has_gap = offsets.end < theirs.complete_from();
@@ -208,6 +211,7 @@ impl LogCopy {
         let forgotten = own.numbers().open().map(|(number, _)| number).filter(is_forgotten);
         // These aborts get the highest end, and are never dropped, since later runs may copy more of their records.
         let forgotten = Vec::from_iter(forgotten.map(|it| AbortedRange::of(it, Offset(u64::MAX))));
+
         let mut merged = own.with_aborts(theirs.saved.iter().chain(&forgotten).copied());
         // The copy may have skipped deleted records, and with them aborts that the source has dropped.
         if has_gap || own.is_unused() || own.deleted_to >= theirs.complete_from() {
@@ -220,6 +224,7 @@ impl LogCopy {
         merged.numbers =
             Numbers::new(theirs.numbers().next(), theirs.numbers().open(), [], n_aborts);
         merged.is_backup = true;
+
         let merged = merged.folded(offsets);
         if merged != *own {
             merged.save(self.log().dir())?;

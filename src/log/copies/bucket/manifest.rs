@@ -248,6 +248,7 @@ fn decode(mut bytes: &[u8]) -> Result<Manifest, DecodeError> {
         bytes = rest;
         Ok::<_, DecodeError>(message)
     };
+
     let (id, n_logs, cut_us, increments) =
         item::decode(FileKind::Manifest, next_item()?, |message| {
             let id = message.message(3, ObjectId::read)?.ok_or(MALFORMED)?;
@@ -264,6 +265,7 @@ fn decode(mut bytes: &[u8]) -> Result<Manifest, DecodeError> {
     let catalog = cut_us.map(|_| codec::decode(next_item()?)).transpose()?.map(Arc::new);
     let logs = (0..n_logs).map(|_| item::decode(FileKind::Manifest, next_item()?, read_log));
     let logs = logs.collect::<Result<Vec<_>, _>>()?;
+
     let is_sorted = logs.is_sorted_by(|one, next| one.0 < next.0);
     let logs = BTreeMap::from_iter(logs);
     let has_all =

@@ -193,11 +193,13 @@ impl Log {
             last_timestamp_us,
         };
         chunk.follow(extent, max_record_bytes)?;
+
         if chunk.is_plain() {
             let batch = ReceivedBatch::copied(&chunk.frames, None, FrameSource::Own)?;
             let mut buffer = WriteBuffer::with_capacity(chunk.frames.len());
             return self.append_received(&batch, &mut buffer);
         }
+
         // The source's `compacted_to` may lie beyond this log's end, which would mean damage.
         let compacted_to = if chunk.has_gaps() { ONLY_GAPS } else { Offset(0) };
         let Chunk { head, frames: bytes, .. } = chunk;
@@ -208,6 +210,7 @@ impl Log {
             count: head.count,
             ..Frames::default()
         };
+
         let mut pack = self.begin_pack(head.is_compressed, compacted_to, layout)?;
         // The frames are verified already, but the finished pack is still read back.
         pack.source = FrameSource::Own;

@@ -117,16 +117,20 @@ pub(crate) fn append<E>(
         width: FIRST_READ_OFFSETS.div_ceil(n_inputs as u64),
         read_bytes: (READ_BYTES / n_inputs).max(MIN_READ_BYTES),
     }));
+
+    // The heap has the time of each input's next record, so the oldest record of all comes first.
     let mut by_time = BinaryHeap::new();
     for (number, input) in inputs.iter_mut().enumerate() {
         by_time.extend(input.peek(read)?.map(|record| Reverse((record.timestamp_us, number))));
     }
+
     let mut waiting_bytes = 0;
     while let Some(Reverse((_, number))) = by_time.pop() {
         let input = &mut inputs[number];
         let is_compressed = input.head.is_compressed;
         let Some(record) = input.peek(read)? else { continue };
         let frame_bytes = record.frame_bytes;
+
         let partition = place(number as u32, &record)? as usize;
         let tail = &mut tails[partition];
         if tail.frames.len() as u64 + frame_bytes > MAX_CHUNK_BYTES {
@@ -140,6 +144,7 @@ pub(crate) fn append<E>(
             flush_all(tails, deliver)?;
             waiting_bytes = 0;
         }
+
         input.position += frame_bytes as usize;
         by_time.extend(input.peek(read)?.map(|record| Reverse((record.timestamp_us, number))));
     }

@@ -83,6 +83,7 @@ impl SourceLog {
         if reader.has_writer() {
             return Err(LogError::InUse { dir: dir.path_of(entry) });
         }
+
         // A copy may end among the offsets that its source has deleted.
         let stored_end = reader.append_offset();
         let end = stored_end.max(entry.deleted_to);
@@ -94,6 +95,7 @@ impl SourceLog {
             offsets: start..end.plus(alterations.n_skipped),
             ..RestoredLog::default()
         };
+
         let baseline = baseline_of(&catalog, entry, &reader);
         let waiting = catalog.waiting(entry.id);
         let left_over = reader.segment_sizes().into_iter().filter(|it| waiting.is_left_over(it));
@@ -107,6 +109,7 @@ impl SourceLog {
             baseline,
             left_over,
         };
+
         log.stored_bytes = log.size_in(&reader);
         let sizes = reader.segment_sizes().into_iter().filter(|size| size.offsets.end > start);
         log.restored.count = sizes.map(|size| log.count_of(&size.offsets, size.count)).sum();
@@ -325,6 +328,7 @@ fn convert(
         let (record, after) =
             decoded.map_err(|reason| CatalogError::bad_restore(reason.to_string()))?;
         rest = after;
+
         let is_full =
             !bytes.is_empty() && bytes.len() as u64 + record.frame_bytes > MAX_CHUNK_BYTES;
         if record.record_type == TYPE_LOST
@@ -339,6 +343,7 @@ fn convert(
             kept_bytes += record.frame_bytes;
         }
     }
+
     let of_block = (head.end > frames.next).then_some(frames.next..frames.next);
     if let Some(lost) = lost.or(of_block) {
         head.end = if lost.end == frames.next { frames.end() } else { lost.end };

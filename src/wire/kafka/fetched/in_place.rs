@@ -25,11 +25,13 @@ impl BatchWriter {
         if start + run.first_bytes() > max_len {
             return (None, RunEnd::NoRoom(HEADER_BYTES + run.first_bytes()));
         }
+
         let capacity = max_len.min(start + run.available_bytes());
         if self.is_empty() {
             self.batches.bytes = SPARE_BUFFERS.take(capacity);
         }
         self.batches.bytes.reserve_exact(capacity.saturating_sub(self.batches.bytes.len()));
+
         let mut next = None;
         let end = loop {
             match self.push_next(run, start, &allows) {
@@ -40,6 +42,7 @@ impl BatchWriter {
                 Err(end) => break end,
             }
         };
+
         if self.is_empty() {
             SPARE_BUFFERS.give_back(mem::take(&mut self.batches.bytes));
         }

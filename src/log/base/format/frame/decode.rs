@@ -75,6 +75,7 @@ pub(in crate::log) fn decode_with(
         Ok(record) => record,
         Err(reason) => return Err(why_not_a_record(frame, reason)),
     };
+
     match record.checksum {
         Some(_) if is_checked => {}
         Some(_) => {
@@ -91,6 +92,7 @@ pub(in crate::log) fn decode_with(
         }
         None => {}
     }
+
     record.frame_bytes = frame.len() as u64;
     Ok(record)
 }

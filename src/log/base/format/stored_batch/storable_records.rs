@@ -1,4 +1,4 @@
-//! A producer's records on their way into a stored batch, compressed or plain.
+//! A producer's records on their way into a stored batch, compressed or not.
 //!
 //! One pass checks every record and notes all that an append has to know, without building the records. They are
 //! decompressed again only if the batch can't be stored as it is after all.
@@ -26,7 +26,7 @@ pub(crate) struct StorableRecords {
     max_record_bytes: u64,
     has_all_keys: bool,
     bytes: Arc<dyn AsRef<[u8]> + Send + Sync>,
-    /// The table of sections, if the records are plain.
+    /// The table of sections, if the records are uncompressed.
     table: Vec<u8>,
 }
 
@@ -75,6 +75,7 @@ impl StorableRecords {
         let mut max_record_bytes = 0;
         let mut max_expanded_bytes = 0;
         let mut has_all_keys = true;
+
         while !records.is_at_end() {
             let record = records.next_record().ok()?;
             let n_bytes = record.content_bytes();
@@ -87,6 +88,7 @@ impl StorableRecords {
                 sections.note(plain, records.place());
             }
         }
+
         let summary = BatchSummary {
             codec,
             n_records: records.n_records,
@@ -102,6 +104,7 @@ impl StorableRecords {
         {
             return None;
         }
+
         Some(StorableRecords {
             summary,
             first_timestamp_us: first_timestamp_us?,
