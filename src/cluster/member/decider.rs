@@ -124,8 +124,13 @@ impl Decider {
 
     /// The outcome of a request, if its round is executed.
     pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
+        if request.sets_packing()
+            && let Err(rejection) = self.require_packing()
+        {
+            return Outcome::Rejected(rejection.into());
+        }
+
         let decided = match request {
-            _ if request.sets_packing() && !self.may_pack() => Err(LogError::UpgradeNeeded),
             Request::Append { log, append } => {
                 Ok(self.append(log, append).await.unwrap_or_else(Outcome::Rejected))
             }

@@ -8,12 +8,12 @@ impl Decider {
         &mut self,
         change: &TopicChange,
     ) -> Result<Vec<CursorStatus>, LogError> {
-        if change.definition.producer_codec.is_some() && !self.may_store_codec() {
-            return Err(LogError::UpgradeNeeded);
+        if change.definition.producer_codec.is_some() {
+            self.require_producer_codecs()?;
         }
         let mut plan = self.catalog.plan(change, self.limits.max_logs)?;
         let is_definition = |change: &Change| matches!(change, Change::Define { .. });
-        if plan.iter().any(is_definition) && !self.may_define() {
+        if plan.iter().any(is_definition) && self.require_definitions().is_err() {
             if change.definition.is_required {
                 return Err(LogError::UpgradeNeeded);
             }
@@ -36,6 +36,8 @@ impl Decider {
 
     /// The results of a change, within the leader's limits and the protocols that all members have.
     fn edits_of(&mut self, change: &Change) -> Result<Vec<Edit>, LogError> {
+        self.require_protocol_for(change)?;
+
         Ok(match change {
             Change::Create { name, id, settings, .. } => {
                 let max_logs = self.limits.max_logs;
@@ -44,26 +46,11 @@ impl Decider {
                 self.catalog.edits_of(&create)?
             }
             Change::Group(name, change) => {
-                let may_mark = self.may_mark();
+                let may_mark = self.require_group_marks().is_ok();
                 if !may_mark && matches!(change, GroupChange::Reset { .. }) {
                     return Err(LogError::UpgradeNeeded);
                 }
                 self.catalog.edits_of_group(name, change, may_mark)?
-            }
-            Change::SetBucket(_) if !self.may_use_bucket() => return Err(LogError::UpgradeNeeded),
-            Change::MarkCompressedBatches if !self.may_store_batches() => {
-                return Err(LogError::UpgradeNeeded);
-            }
-            Change::MarkUncompressedBatches if !self.may_store_uncompressed_batches() => {
-                return Err(LogError::UpgradeNeeded);
-            }
-            Change::MarkSmallBatches if !self.may_store_small_batches() => {
-                return Err(LogError::UpgradeNeeded);
-            }
-            Change::SetBaselines(_)
-                if self.catalog.baselines.is_none() && !self.may_store_counts() =>
-            {
-                return Err(LogError::UpgradeNeeded);
             }
             Change::Transaction(..) | Change::ForgetAborts(..) => {
                 unreachable!(

@@ -4,7 +4,7 @@
 use super::Decider;
 use crate::cluster::member::outcome::Outcome;
 use crate::log::node::replica::{Command, Extent};
-use crate::log::{Change, Eviction, LogError, Offset, SegmentInfo};
+use crate::log::{Change, Eviction, LogError, Offset, SegmentInfo, StoredFeature};
 use crate::service::{Deletion, LogRef, kept_for_hold};
 
 impl Decider {
@@ -28,7 +28,8 @@ impl Decider {
         before: Offset,
         segments: &[SegmentInfo],
     ) -> Result<Outcome, LogError> {
-        if !self.may_delete_exactly() {
+        let waiting = "DeleteRecords removes only whole segments";
+        if self.require_feature(&StoredFeature::EXACT_LOG_START, waiting).is_err() {
             return self.trim(log, before, segments);
         }
         let (name, id) = log;

@@ -8,10 +8,8 @@ use crate::log::{Change, LogError, LogId, LogName};
 impl Decider {
     pub(super) fn restore(&mut self, step: &RestoreStep) -> Result<(), LogError> {
         match step {
-            RestoreStep::Begin(_) if !self.may_stage(&step.feature()) => {
-                Err(LogError::UpgradeNeeded)
-            }
             RestoreStep::Begin(logs) => {
+                self.require_feature(&step.feature(), "topics can't be restored")?;
                 let plan =
                     self.catalog.plan_staging(&RestoredLog::entries(logs), self.limits.max_logs)?;
                 self.change(&Change::All(plan)).map(drop)

@@ -17,9 +17,7 @@ impl Decider {
     ) -> Result<Option<ProducerEpoch>, LogError> {
         let mut change = change.clone();
         match &mut change {
-            TransactionChange::Init { .. } if !self.may_store_transactions() => {
-                return Err(LogError::UpgradeNeeded);
-            }
+            TransactionChange::Init { .. } => self.require_transactions()?,
             TransactionChange::Join { logs, .. } => {
                 for (name, log, end) in logs {
                     self.catalog.find(name, Some(*log))?;
