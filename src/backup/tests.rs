@@ -62,7 +62,7 @@ fn with_options(
     options: &Options,
     work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), BackupError>,
 ) -> Result<BackupDir, BackupError> {
-    let source = &Directory(CatalogReader::open(dir).unwrap());
+    let source = &Directory { reader: CatalogReader::open(dir).unwrap(), before_read: &|_| {} };
     let path = Path::new(BACKUP);
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
     let backup = backup.map_err(|error| BackupError::Destination {

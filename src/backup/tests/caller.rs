@@ -9,7 +9,11 @@ use crate::log::{CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, Lo
 use crate::text::error_class::ErrorClass;
 
 /// An undamaged directory without evicted records. Each call sees it as it is at that moment.
-pub(super) struct Directory(pub(super) CatalogReader);
+pub(super) struct Directory<'a> {
+    pub(super) reader: CatalogReader,
+    /// Runs before each read of a log's records, so that a test can change the source.
+    pub(super) before_read: &'a (dyn Fn(&LogEntry) + Sync),
+}
 
 fn of_source(error: LogError) -> BackupError {
     BackupError::Source(Box::new(SourceError {
@@ -21,20 +25,20 @@ fn of_source(error: LogError) -> BackupError {
     }))
 }
 
-impl Directory {
+impl Directory<'_> {
     fn entry(&self, name: &LogName) -> Result<LogEntry, BackupError> {
-        self.0.load().and_then(|catalog| Ok(catalog.get(name)?.clone())).map_err(of_source)
+        self.reader.load().and_then(|catalog| Ok(catalog.get(name)?.clone())).map_err(of_source)
     }
 }
 
-impl Source for Directory {
+impl Source for Directory<'_> {
     fn check_complete(&self) -> Result<(), BackupError> {
         Ok(())
     }
 
     fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError> {
         let is_wanted = |log: &&LogEntry| only.is_none_or(|only| only.covers(&log.name));
-        Ok(self.0.load().map_err(of_source)?.logs().filter(is_wanted).cloned().collect())
+        Ok(self.reader.load().map_err(of_source)?.logs().filter(is_wanted).cloned().collect())
     }
 
     fn id_of(&self, name: &LogName) -> Result<LogId, BackupError> {
@@ -42,7 +46,7 @@ impl Source for Directory {
     }
 
     fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
-        let cut = Cut::of_directory(&self.0, only, |log| self.0.read(log).map(Arc::new));
+        let cut = Cut::of_directory(&self.reader, only, |log| self.reader.read(log).map(Arc::new));
         cut.map(Some).map_err(of_source)
     }
 
@@ -51,21 +55,21 @@ impl Source for Directory {
     }
 
     fn bounds_to_copy(&self, log: &LogEntry, _: Offset) -> Result<Bounds, BackupError> {
-        let reader = self.0.read(log).map_err(of_source)?;
+        let reader = self.reader.read(log).map_err(of_source)?;
         let offsets = reader.lowest_offset()..reader.append_offset();
         let offsets = self.entry(&log.name)?.without_deleted(offsets);
         Ok(Bounds { removed_to: offsets.start, offsets, damage: None })
     }
 
     fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {
-        self.0
+        self.reader
             .read(log)
             .and_then(|log| log.outcomes_damage().map_or(Ok(()), Err))
             .map_err(of_source)
     }
 
     fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, BackupError> {
-        SourceOutcomes::read(&self.0, log, end).map_err(of_source)
+        SourceOutcomes::read(&self.reader, log, end).map_err(of_source)
     }
 
     fn frames_as(
@@ -74,11 +78,12 @@ impl Source for Directory {
         range: Range<Offset>,
         form: FrameForm,
     ) -> Result<Frames, BackupError> {
-        self.0.read(log).and_then(|log| log.frames_as(range, form)).map_err(of_source)
+        (self.before_read)(log);
+        self.reader.read(log).and_then(|log| log.frames_as(range, form)).map_err(of_source)
     }
 
     fn saved_producers(&self, log: &LogEntry, _: Offset) -> Result<Vec<u8>, BackupError> {
-        self.0.read(log).and_then(|log| log.saved_producers()).map_err(of_source)
+        self.reader.read(log).and_then(|log| log.saved_producers()).map_err(of_source)
     }
 }
 

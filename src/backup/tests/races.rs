@@ -1,88 +1,31 @@
 //! A first backup of a source whose retention or compaction is faster than the copy.
 
-use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::caller::{Directory, Silent};
 use super::{BACKUP, MemoryDisk, pass};
-use crate::backup::{
-    BackupError, BackupPass, Bounds, Cut, Options, Outcome, Session, Source, Stop,
-};
+use crate::backup::{BackupError, BackupPass, Options, Outcome, Session, Stop};
 use crate::log::copies::backup::BackupDir;
-use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::backup::test_source::{TestSource, describe};
-use crate::log::{CatalogReader, FrameForm, Frames, LogEntry, LogId, LogName, Offset};
+use crate::log::{CatalogReader, LogEntry, Offset};
 
-/// A source that changes before each read of one log's records.
-struct Busy<'a> {
-    dir: Directory,
-    log: &'a str,
-    /// Gets the number of earlier reads.
-    change: &'a (dyn Fn(u64) + Sync),
-    n_reads: AtomicU64,
-}
-
-impl Source for Busy<'_> {
-    fn check_complete(&self) -> Result<(), BackupError> {
-        self.dir.check_complete()
-    }
-
-    fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError> {
-        self.dir.list(only)
-    }
-
-    fn id_of(&self, name: &LogName) -> Result<LogId, BackupError> {
-        self.dir.id_of(name)
-    }
-
-    fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
-        self.dir.cut(only)
-    }
-
-    fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, BackupError> {
-        self.dir.with_cursors(log)
-    }
-
-    fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, BackupError> {
-        self.dir.bounds_to_copy(log, seen)
-    }
-
-    fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {
-        self.dir.check_outcomes(log)
-    }
-
-    fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, BackupError> {
-        self.dir.outcomes(log, end)
-    }
-
-    fn frames_as(
-        &self,
-        log: &LogEntry,
-        range: Range<Offset>,
-        form: FrameForm,
-    ) -> Result<Frames, BackupError> {
-        if log.name.as_str() == self.log {
-            (self.change)(self.n_reads.fetch_add(1, Ordering::Relaxed));
-        }
-        self.dir.frames_as(log, range, form)
-    }
-
-    fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, BackupError> {
-        self.dir.saved_producers(log, end)
-    }
-}
-
-/// Makes a first backup while `log` changes. Returns its disk, and its failures.
+/// Makes a first backup, and returns its disk and its failures. `change` runs before each read of the records of `log`,
+/// and gets the number of earlier reads.
 fn back_up(
     source: &TestSource,
     log: &str,
     change: &(dyn Fn(u64) + Sync),
 ) -> (MemoryDisk, Vec<BackupError>) {
     let disk = MemoryDisk::new(true);
-    let dir = Directory(CatalogReader::open(source.path()).unwrap());
-    let source = &Busy { dir, log, change, n_reads: AtomicU64::new(0) };
+    let n_reads = AtomicU64::new(0);
+    let before_read = &|entry: &LogEntry| {
+        if entry.name.as_str() == log {
+            change(n_reads.fetch_add(1, Ordering::Relaxed));
+        }
+    };
+    let source = &Directory { reader: CatalogReader::open(source.path()).unwrap(), before_read };
     let path = Path::new(BACKUP);
     let backup = &BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0)).unwrap();
     let options = &Options::default();
