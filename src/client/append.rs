@@ -71,8 +71,8 @@ impl Client {
         }
     }
 
-    /// Whether the server has idempotent producers. Asks it, unless that is known.
-    async fn has_producers(&self) -> Result<bool, AttemptFailure> {
+    /// Finds out whether the server has idempotent producers, and remembers that.
+    async fn detect_producers(&self) -> Result<bool, AttemptFailure> {
         let log = &self.shared.log;
         if log.producers() == Producers::Supported {
             return Ok(true);
@@ -125,7 +125,7 @@ impl<'a> BatchSend<'a> {
     /// Takes a producer, unless the batch has one, or the server has none.
     async fn choose_producer(&mut self) -> Result<(), ClientError> {
         while self.producer.is_none() {
-            match self.client.has_producers().await {
+            match self.client.detect_producers().await {
                 Ok(false) => break,
                 Ok(true) => self.producer = Some(self.client.shared.log.take_producer()),
                 Err(failed) => self.back_off(failed).await?,

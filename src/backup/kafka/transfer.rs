@@ -123,7 +123,7 @@ impl Transfer<'_> {
 
     fn write(&mut self, chunk: &Chunk) -> Result<(), BackupError> {
         let start = self.copy.offsets().end;
-        if chunk.has_removed && !self.may_take_compacted(chunk) {
+        if chunk.has_removed && !self.admit_compacted(chunk) {
             return Ok(());
         }
         if let Some(codec) = chunk.codec() {
@@ -165,7 +165,7 @@ impl Transfer<'_> {
     }
 
     /// Handles a chunk from which compaction has removed records. Returns whether it may be written.
-    fn may_take_compacted(&mut self, chunk: &Chunk) -> bool {
+    fn admit_compacted(&mut self, chunk: &Chunk) -> bool {
         let partition = &mut *self.partition;
         if !self.copy.offsets().is_empty() && partition.is_late(now_us()) {
             let unread = self.copy.offsets().end..partition.missing().end;

@@ -24,14 +24,17 @@ struct Race {
 }
 
 impl Race {
-    /// Notes how many offsets the copy lacks now, and returns whether going on is hopeless.
-    fn is_lost(&mut self, n_missing: u64) -> bool {
+    /// Notes how many offsets the copy lacks now.
+    fn note_missing(&mut self, n_missing: u64) {
         if self.least_missing.is_none_or(|least| n_missing < least) {
             self.least_missing = Some(n_missing);
             self.n_fruitless = 0;
         } else {
             self.n_fruitless += 1;
         }
+    }
+
+    fn is_lost(&self) -> bool {
         self.n_fruitless == MAX_FRUITLESS_EXTENSIONS
     }
 }
@@ -199,7 +202,8 @@ impl BackupPass<'_> {
                         let backup = self.path.to_owned();
                         return Err(BackupError::MissingKeys { log: log.name.clone(), backup });
                     }
-                    if race.is_lost(end.since(copy.offsets().end)) {
+                    race.note_missing(end.since(copy.offsets().end));
+                    if race.is_lost() {
                         return Err(BackupError::Outpaced { log: log.name.clone() });
                     }
                     continue;

@@ -42,7 +42,7 @@ impl NodeState {
         let mut pause = MIN_BACKOFF;
         loop {
             if let Some(member) = self.member() {
-                if self.is_settled(member, &mut discovery).await {
+                if self.try_to_settle(member, &mut discovery).await {
                     return Ok(member.clone());
                 }
             } else {
@@ -92,8 +92,9 @@ impl NodeState {
         responses.filter(|response| response.info.as_ref().map_or(true, is_other)).collect()
     }
 
-    /// Whether the cluster is bootstrapped, and this node knows whether it is a member. If not, takes the next step.
-    async fn is_settled(&self, member: &Member, discovery: &mut Discovery) -> bool {
+    /// Takes the next step, unless the cluster is bootstrapped and this node knows whether it is a member. Returns
+    /// `true` in that case.
+    async fn try_to_settle(&self, member: &Member, discovery: &mut Discovery) -> bool {
         let status = member.consensus.status();
         if status.members.iter().any(|other| other.id == member.id()) {
             return true;

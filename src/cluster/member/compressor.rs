@@ -30,7 +30,7 @@ impl Compressor {
 
     /// Returns the round in the form in which it is replicated and stored.
     pub(super) async fn compress(&mut self, round: Bytes, consensus: &Consensus) -> Bytes {
-        if !self.is_due(round.len()) || !has_only_peers_that_decompress(consensus) {
+        if !self.count_round(round.len()) || !has_only_peers_that_decompress(consensus) {
             return round;
         }
         let plain = round.clone();
@@ -40,7 +40,7 @@ impl Compressor {
     }
 
     /// Counts a round, and returns whether it is to be tried.
-    fn is_due(&mut self, n_bytes: usize) -> bool {
+    fn count_round(&mut self, n_bytes: usize) -> bool {
         if n_bytes < self.min_bytes {
             return false;
         }
@@ -69,7 +69,7 @@ mod tests {
 
     fn n_attempts(compressor: &mut Compressor, n_bytes: usize, has_shrunk: bool) -> usize {
         let attempt = |_: &u32| {
-            let is_due = compressor.is_due(n_bytes);
+            let is_due = compressor.count_round(n_bytes);
             if is_due {
                 compressor.note_attempt(has_shrunk);
             }

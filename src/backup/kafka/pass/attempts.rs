@@ -171,7 +171,7 @@ impl KafkaPass<'_> {
     }
 
     /// Whether the copy may have keys whose delete markers it would never get. Fails unless that loss is accepted.
-    fn is_stale(&self, partition: &mut Partition) -> Result<bool, BackupError> {
+    fn is_stale(&self, partition: &Partition) -> Result<bool, BackupError> {
         partition.check_end()?;
         let Some(loss) = partition.find_loss(now_us()) else { return Ok(false) };
         if !self.session.options.accepts_loss {
