@@ -43,7 +43,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
-use crate::log::{CatalogReader, LogEntry, LogReader, RecordRef};
+use crate::log::{CatalogReader, LogEntry, LogName, LogReader, RecordRef};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::resolve_in_directory;
@@ -81,46 +81,64 @@ fn read(args: ReadArgs, context: &Context, out: &mut impl Write) -> anyhow::Resu
     let format = args.format.clone().unwrap_or(by_output);
     check_delimiter(&args, &format)?;
     local_time::note(context, args.offset.time_points());
-    if args.latest && (args.commits() || !matches!(args.offset, OffsetSpec::Start)) {
-        let hint = "leave out --offset, --cursor and --group; `--offset -1` is the newest record";
-        return Err(Failure::usage("--latest reads the whole log").hint(hint).into());
-    }
-    if args.server.server.is_none() {
-        note_evicted(&args, context);
-    }
-    if let Some(name) = &args.group {
-        if args.cursor.is_some() {
-            let message = "--cursor and --group both say where to start";
-            return Err(Failure::usage(message).hint("leave one out").into());
+
+    match Start::of(&args)? {
+        Start::Group { name, topic } => group::read(name, topic, &args, &format, context, out),
+        Start::Cursor(name) => cursor::read(name, &args, format, context, out),
+        Start::Offset => {
+            note_evicted(&args, context);
+            if args.chomp {
+                let delimiter = args.delimiter.unwrap_or(b'\n');
+                return print(args, format, context, &mut ChompWriter::new(out, delimiter));
+            }
+            print(args, format, context, out)
         }
-        return group::read(name, &args, &format, context, out);
     }
-    if let Some(name) = &args.cursor {
-        if let Some(topic) = &args.topic {
-            let hint = format!(
-                "read one partition, as with --log {topic}, or use --group instead of --cursor"
-            );
-            return Err(Failure::usage("a cursor belongs to one log, not to a topic")
-                .hint(hint)
-                .into());
+}
+
+/// What decides where a read starts.
+enum Start<'a> {
+    Group { name: &'a str, topic: &'a LogName },
+    Cursor(&'a str),
+    Offset,
+}
+
+impl Start<'_> {
+    /// Finds the start, and rejects the flags that don't fit it.
+    fn of(args: &ReadArgs) -> Result<Start<'_>, Failure> {
+        if args.latest && (args.commits() || !matches!(args.offset, OffsetSpec::Start)) {
+            let hint =
+                "leave out --offset, --cursor and --group; `--offset -1` is the newest record";
+            return Err(Failure::usage("--latest reads the whole log").hint(hint));
         }
-        return cursor::read(name, &args, format, context, out);
+
+        let usage = |message: &str, hint: &str| Err(Failure::usage(message).hint(hint));
+        match (&args.group, &args.cursor, &args.topic) {
+            (Some(_), Some(_), _) => {
+                usage("--cursor and --group both say where to start", "leave one out")
+            }
+            (Some(name), None, Some(topic)) => Ok(Start::Group { name, topic }),
+            (Some(_), None, None) => {
+                usage("--group needs a topic", "add --topic NAME; for one log, use --cursor")
+            }
+            (None, Some(name), None) => Ok(Start::Cursor(name)),
+            (None, Some(_), Some(topic)) => usage(
+                "a cursor belongs to one log, not to a topic",
+                &format!(
+                    "read one partition, as with --log {topic}, or use --group instead of --cursor"
+                ),
+            ),
+            (None, None, _) if !args.command.is_empty() => usage(
+                "a command after `--` needs a cursor or a group",
+                "name one with --cursor or --group, or use a pipe",
+            ),
+            (None, None, _) if args.batch_records.is_some() => usage(
+                "--batch-records needs a cursor or a group",
+                "name one with --cursor or --group, or use --count",
+            ),
+            (None, None, _) => Ok(Start::Offset),
+        }
     }
-    if !args.command.is_empty() {
-        let hint = "name one with --cursor or --group, or use a pipe";
-        return Err(Failure::usage("a command after `--` needs a cursor or a group")
-            .hint(hint)
-            .into());
-    }
-    if args.batch_records.is_some() {
-        let hint = "name one with --cursor or --group, or use --count";
-        return Err(Failure::usage("--batch-records needs a cursor or a group").hint(hint).into());
-    }
-    if args.chomp {
-        let delimiter = args.delimiter.unwrap_or(b'\n');
-        return print(args, format, context, &mut ChompWriter::new(out, delimiter));
-    }
-    print(args, format, context, out)
 }
 
 /// Says that a directory lacks a log's oldest records, if a read without an offset would leave them out silently.
@@ -132,10 +150,11 @@ fn note_evicted(args: &ReadArgs, context: &Context) {
             | OffsetSpec::Range { from: Some(_), .. }
             | OffsetSpec::Times { from: Some(_), .. }
     );
-    // Such a read fails if it needs an evicted record.
-    if has_start || args.commits() {
+    // A read with a start fails if it needs an evicted record, and a server reads those from its bucket.
+    if has_start || args.server.server.is_some() {
         return;
     }
+
     // Reading the log reports whatever is wrong with the directory.
     let Ok(catalog) = CatalogReader::open(&context.root).and_then(|reader| reader.load()) else {
         return;

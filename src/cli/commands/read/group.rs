@@ -43,15 +43,12 @@ struct Written {
 /// Prints the records from the group's offsets on, or feeds them to the command.
 pub(super) fn read(
     group: &str,
+    name: &LogName,
     args: &ReadArgs,
     format: &RecordFormat,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let Some(name) = &args.topic else {
-        let hint = "add --topic NAME; for one log, use --cursor";
-        return Err(Failure::usage("--group needs a topic").hint(hint).into());
-    };
     topic::with_merge(name, args, format, context, |merge, now_us| {
         Consumer::start(group, name, args, now_us, merge)?.run(merge, &mut chomped(args, out))
     })
