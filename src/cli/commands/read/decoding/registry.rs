@@ -53,12 +53,11 @@ impl RegistrySchemas {
     }
 
     pub(super) fn decode(&mut self, framed: &Framed<'_>, style: Style) -> Result<Part, Failure> {
-        let (mut found, if_unknown) =
-            match self.has_schema(framed).map_err(|it| self.failure(&it))? {
-                Some(true) => (self.index.find(framed, &self.subjects), &*self.if_unknown),
-                Some(false) => (None, &*self.if_unknown),
-                None => (None, NOT_ASKED),
-            };
+        let (mut found, if_unknown) = match self.look_up(framed).map_err(|it| self.failure(&it))? {
+            Some(true) => (self.index.find(framed, &self.subjects), &*self.if_unknown),
+            Some(false) => (None, &*self.if_unknown),
+            None => (None, NOT_ASKED),
+        };
         // The index knows only the subject with which the registry was asked.
         if let Some(found) = &mut found {
             let relation = self.relations.get(&(framed.id, framed.side));
@@ -67,8 +66,8 @@ impl RegistrySchemas {
         Ok(Part::with_id(framed, found, if_unknown, style))
     }
 
-    /// Fetches the schema if that is needed. Returns `None` if the registry may not be asked now.
-    fn has_schema(&mut self, framed: &Framed<'_>) -> Result<Option<bool>, RegistryError> {
+    /// Fetches the schema if that is needed. Returns whether the registry has it, or `None` if it may not be asked now.
+    fn look_up(&mut self, framed: &Framed<'_>) -> Result<Option<bool>, RegistryError> {
         if framed.may_be_number {
             let relation = self.relation(framed)?;
             if relation == Relation::Foreign && framed.side == Side::Key {
@@ -78,7 +77,7 @@ impl RegistrySchemas {
         if let Some(is_known) = self.known.get(&(framed.id, framed.side)) {
             return Ok(Some(*is_known));
         }
-        if !self.may_ask(framed) {
+        if !self.admit_request(framed) {
             return Ok(None);
         }
         let is_known = outside_runtime(|| self.fetch(framed))?;
@@ -91,7 +90,7 @@ impl RegistrySchemas {
 
     fn relation(&mut self, framed: &Framed<'_>) -> Result<Relation, RegistryError> {
         let Framed { id, side, .. } = *framed;
-        if !self.relations.contains_key(&(id, side)) && self.may_ask(framed) {
+        if !self.relations.contains_key(&(id, side)) && self.admit_request(framed) {
             let own = self.subjects.own(side);
             let subjects =
                 outside_runtime(|| self.runtime.block_on(self.client.subjects_of(id, own)))?;
@@ -106,7 +105,7 @@ impl RegistrySchemas {
         Ok(self.relations.get(&(id, side)).copied().unwrap_or(Relation::Foreign))
     }
 
-    fn may_ask(&mut self, framed: &Framed<'_>) -> bool {
+    fn admit_request(&mut self, framed: &Framed<'_>) -> bool {
         self.misses.renew();
         self.misses.allow(framed)
     }

@@ -60,7 +60,7 @@ impl TopicSchemas {
 
     pub(super) fn decode(&mut self, framed: &Framed<'_>, style: Style) -> Result<Part, Failure> {
         let mut found = self.index.find(framed, &self.subjects);
-        if found.is_none() && self.may_read_for(framed) {
+        if found.is_none() && self.admit_read(framed) {
             self.if_unknown = outside_runtime(|| self.source.load(&mut self.index))?;
             found = self.index.find(framed, &self.subjects);
             if found.is_none() {
@@ -70,7 +70,7 @@ impl TopicSchemas {
         Ok(Part::with_id(framed, found, &self.if_unknown, style))
     }
 
-    fn may_read_for(&mut self, framed: &Framed<'_>) -> bool {
+    fn admit_read(&mut self, framed: &Framed<'_>) -> bool {
         if self.misses.renew() {
             self.asked.clear();
         }
