@@ -3,18 +3,19 @@
 //! Data goes to standard output and everything else to standard error. Errors propagate as `anyhow::Error`, and
 //! `reporting/failure.rs` turns them into one report.
 //!
-//! `entry` parses the `args` and dispatches. Each folder imports only those listed after it: `commands` (the
-//! subcommands), `parsing` (flags, configuration, help), `target` (a directory or a server), `system` (signals, files),
-//! `reporting` (output, errors).
+//! `command_line` parses the `args`, and `entry` runs the command. Each folder imports only those listed after it:
+//! `commands` (the subcommands), `parsing` (flags, configuration, help), `target` (a directory or a server), `system`
+//! (signals, files), `reporting` (output, errors).
 //!
 //! Invariants
-//! - `read`, `dump-index`, `info`, `top` and `verify` never write to a log and hold no lock, apart from the
-//!   catalog when `read` moves a cursor. To find out whether a
-//!   writer has the log open, they try its lock for a moment; a writer that starts at that moment waits for them.
+//! - `read`, `dump-index`, `info`, `top` and `verify` never write to a log and hold no lock, apart from the catalog
+//!   when `read` moves a cursor. To find out whether a writer has the log open, they try its lock for a moment; a
+//!   writer that starts at that moment waits for them.
 //! - A bare `io::Error` always comes from standard output. Any other is wrapped in a `Failure` where it happens.
 //! - A flag's value comes from the command line, else the environment, else the configuration file, else its default.
 
 mod args;
+mod command_line;
 mod commands;
 mod entry;
 mod parsing;
