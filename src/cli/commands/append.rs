@@ -64,7 +64,7 @@ pub(crate) fn run(
 
     let (tally, signal) = ended?;
     if !prints_offsets {
-        check_printed(summarize(&tally, context, out), &tally)?;
+        summarize(&tally, context, out)?;
     }
 
     tally.note_of_times().iter().for_each(|note| context.note(note));
@@ -74,13 +74,9 @@ pub(crate) fn run(
     Ok(signal.map_or(Exit::Done, Exit::by_signal))
 }
 
-fn summarize(tally: &Tally, context: &Context, out: &mut impl Write) -> std::io::Result<()> {
-    print_result(out, context.output, &tally.sentence(), &tally.document())
-}
-
-/// Ignores a standard output that was closed: its reader doesn't want the summary.
-fn check_printed(printed: std::io::Result<()>, tally: &Tally) -> Result<(), Failure> {
-    match printed {
+/// Prints the summary. A closed standard output is no failure: its reader doesn't want the summary.
+fn summarize(tally: &Tally, context: &Context, out: &mut impl Write) -> Result<(), Failure> {
+    match print_result(out, context.output, &tally.sentence(), &tally.document()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(tally.not_printed(&error)),
         _ => Ok(()),
     }

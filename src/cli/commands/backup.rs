@@ -148,12 +148,9 @@ pub(crate) fn run(
             destination::check_apart(&context.root, path)?;
             reads_directory = true;
         }
-        let source = &mut args.server.lasting_target(
-            &context.root,
-            &LogName::default(),
-            args.follow,
-            &run.signals,
-        )?;
+        let log = &LogName::default();
+        let source =
+            &mut args.server.lasting_target(&context.root, log, args.follow, &run.signals)?;
         // An existing backup would lose its settings and cursors.
         if !backup::has_files(path) && !args.follow {
             options.is_rescue = source.ignore_damaged_catalog();

@@ -154,12 +154,8 @@ pub(crate) fn run(
         CursorsCommand::Delete { name, expect, .. } => {
             target.delete_cursor(log, &name, expect.map(Offset))?;
             let document = json!({"name": name, "deleted": true});
-            target.place().print_result(
-                out,
-                context.output,
-                &format!("deleted cursor {name}"),
-                &document,
-            )?;
+            let sentence = format!("deleted cursor {name}");
+            target.place().print_result(out, context.output, &sentence, &document)?;
         }
     }
     Ok(Exit::Done)

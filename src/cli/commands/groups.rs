@@ -54,12 +54,8 @@ pub(crate) fn run(
         GroupsCommand::Delete { name, force, .. } => {
             target.delete_group(&name, force).map_err(|failure| advise(failure, &name))?;
             let document = json!({"name": name, "deleted": true});
-            target.place().print_result(
-                out,
-                context.output,
-                &format!("deleted group {name}"),
-                &document,
-            )?;
+            let sentence = format!("deleted group {name}");
+            target.place().print_result(out, context.output, &sentence, &document)?;
         }
     }
     Ok(Exit::Done)

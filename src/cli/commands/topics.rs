@@ -62,12 +62,8 @@ pub(crate) fn run(
         TopicsCommand::Delete { name, .. } => {
             target.delete_topic(name)?;
             let document = json!({"name": name.as_str(), "deleted": true});
-            target.place().print_result(
-                out,
-                context.output,
-                &format!("deleted topic {name}"),
-                &document,
-            )?;
+            let sentence = format!("deleted topic {name}");
+            target.place().print_result(out, context.output, &sentence, &document)?;
         }
     }
     Ok(Exit::Done)

@@ -102,12 +102,8 @@ pub(crate) fn run(
                 through_server(failure, "abort", Some(&id)).warn_if_unknown(MAY_BE_ABORTED)
             })?;
             let sentence = format!("aborted the transaction of {id:?}, and fenced its producer");
-            target.place().print_result(
-                out,
-                context.output,
-                &sentence,
-                &json!({"id": id, "aborted": true}),
-            )?;
+            let document = json!({"id": id, "aborted": true});
+            target.place().print_result(out, context.output, &sentence, &document)?;
         }
     }
     Ok(Exit::Done)

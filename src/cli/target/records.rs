@@ -140,12 +140,8 @@ impl Target {
                     dir.catalog()?.trimmed_to(log)?
                 };
                 if offset < lowest {
-                    return Err(LogError::OutOfRange {
-                        offset,
-                        lowest,
-                        next: reader.append_offset(),
-                    }
-                    .into());
+                    let next = reader.append_offset();
+                    return Err(LogError::OutOfRange { offset, lowest, next }.into());
                 }
                 Ok(frames)
             }

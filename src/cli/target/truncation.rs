@@ -113,11 +113,8 @@ impl Target {
                 let before = request.unheld(dir, &log.name, &segments, context)?;
                 let removal = Removal::predict(&segments, before);
                 let entry = dir.entry(&log.name)?;
-                Ok(removal.with_evicted(
-                    &entry,
-                    evicted_after(&entry, &segments, before),
-                    &segments,
-                ))
+                let eviction = evicted_after(&entry, &segments, before);
+                Ok(removal.with_evicted(&entry, eviction, &segments))
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {

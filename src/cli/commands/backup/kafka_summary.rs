@@ -40,11 +40,8 @@ pub(super) fn print(
 
     writeln!(out)?;
     let headings = ["TOPIC", " PARTITIONS", " END IN KAFKA", " END IN COPY", "STATE"];
-    print_table(
-        out,
-        headings,
-        comparison.topics.iter().map(|(name, topic)| topic_row(name, topic)),
-    )?;
+    let rows = comparison.topics.iter().map(|(name, topic)| topic_row(name, topic));
+    print_table(out, headings, rows)?;
 
     if comparison.groups.is_empty() {
         return Ok(());

@@ -89,10 +89,8 @@ impl<'a> Consumer<'a> {
         let mut partitions = topic::select(&topic, spec, now_us, merge)?;
         if matches!(spec, OffsetSpec::Start | OffsetSpec::Times { from: None, .. }) {
             for (partition, log) in partitions.iter_mut().zip(&topic.logs) {
-                *partition = Partition::new(
-                    partition.log.clone(),
-                    offsets.start_in(log)?..partition.unread.end,
-                );
+                let unread = offsets.start_in(log)?..partition.unread.end;
+                *partition = Partition::new(partition.log.clone(), unread);
             }
         }
 

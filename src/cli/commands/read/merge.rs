@@ -180,11 +180,8 @@ impl Merge<'_> {
             if !matches!(rendered, Ok(true)) {
                 return rendered.is_ok();
             }
-            buffer.records.push_back(Buffered {
-                timestamp_us,
-                offset,
-                text: start..buffer.text.len(),
-            });
+            let text = start..buffer.text.len();
+            buffer.records.push_back(Buffered { timestamp_us, offset, text });
             let fits = buffer.n_bytes() <= share || buffer.records.len() == 1;
             if !fits {
                 buffer.records.pop_back();
@@ -196,6 +193,7 @@ impl Merge<'_> {
         buffer.text.shrink_to_fit();
         buffer.records.shrink_to_fit();
 
+        // The next scan covers as many offsets as should fill three quarters of the share.
         let n_scanned = scanned.next.since(unread.start).max(1);
         let n_fitting =
             n_scanned.saturating_mul(share as u64 * 3 / 4) / buffer.n_bytes().max(1) as u64;

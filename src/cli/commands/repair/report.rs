@@ -92,12 +92,8 @@ impl Summary {
                 writeln!(out, "{prefix}{}", context.complete(&readable.warning()))?;
             }
             for Finding { kind, message, .. } in &repair.unrepairable {
-                writeln!(
-                    out,
-                    "{prefix}can't be repaired: {}: {}",
-                    kind.as_str(),
-                    printable(message)
-                )?;
+                let message = printable(message);
+                writeln!(out, "{prefix}can't be repaired: {}: {message}", kind.as_str())?;
             }
             if let Some(discarded) = &repair.discarded {
                 writeln!(out, "{prefix}{}", discarded.loss())?;

@@ -102,12 +102,10 @@ impl TopicSource {
     fn read(&mut self, index: &mut SchemaIndex) -> Result<(), Failure> {
         let target = match &mut self.target {
             Some(target) => target,
-            none => none.insert(self.server.lasting_target(
-                &self.root,
-                &self.name,
-                false,
-                &Stop::default(),
-            )?),
+            none => {
+                let stop = Stop::default();
+                none.insert(self.server.lasting_target(&self.root, &self.name, false, &stop)?)
+            }
         };
 
         let log: LogEntry = target.logs(Some(&self.name))?.remove(0);
