@@ -31,10 +31,10 @@
 //!
 //! | feature | what it adds |
 //! | --- | --- |
-//! | none (`default-features = false`) | [`log`], with some 40 crates |
+//! | none (`default-features = false`) | [`log`] |
 //! | `zstd` | compression of sealed segments, with the C library of zstd; part of `directory` and `program` |
-//! | `directory` | the program `proglog` for logs in a directory, without server and client, which builds in a fraction of the time; some 90 crates |
-//! | `program`, the default | the whole program `proglog`, and what it is made of: [`client`], [`server`], [`cluster`], [`service`], [`security`], [`telemetry`] and [`cli`]; some 300 crates |
+//! | `directory` | the program `proglog` for logs in a directory, without server and client, which builds in a fraction of the time |
+//! | `program`, the default | the whole program `proglog`, and what it is made of: [`client`], [`server`], [`cluster`], [`service`], [`security`], [`telemetry`] and [`cli`] |
 //!
 //! Every build can read, verify, repair and compact a compressed log. Without the feature `zstd` it decodes with the
 //! Rust crate `ruzstd`, and ignores [`PackOptions::compress`](log::PackOptions::compress). The segments that it

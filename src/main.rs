@@ -1,4 +1,4 @@
-//! `proglog`, the program. All of its code is in the library's `cli`.
+//! `proglog`, the program. This file configures glibc's allocator and name services, and calls the library's `cli`.
 //!
 //! The program uses the system allocator: mimalloc and jemalloc save little CPU time, and only for gRPC, and mimalloc
 //! retains more memory with many slow readers.

@@ -1,4 +1,5 @@
-//! `proglog serve`: serves the log of a directory over HTTP and gRPC, until a signal asks it to stop.
+//! `proglog serve`: serves the default log and the named logs of a directory over HTTP, gRPC and Kafka's protocol,
+//! standalone or as a node of a cluster, until a signal asks it to stop.
 
 mod address;
 mod advertised_address;
@@ -233,6 +234,7 @@ async fn serve(
         trigger.request();
     }
 
+    // Everything is stopped and closed before a failure is returned.
     let served = serving.stop(shutdown, open.as_ref(), notifier, args.grace).await;
     let closed = close(open.as_ref(), tasks).await;
     if let Some(probes) = probes {
