@@ -86,7 +86,7 @@ pub(crate) struct ServeArgs {
 
     /// Serve a schema registry with Confluent's API on the HTTP port; give this to every node
     ///
-    /// It keeps its schemas in the topic _schemas, and clients can't append to that.
+    /// The registry keeps its schemas in the topic _schemas, to which clients can't append.
     #[arg(long, env = "PROGLOG_REGISTRY", value_parser = BoolishValueParser::new())]
     pub(super) registry: bool,
 
