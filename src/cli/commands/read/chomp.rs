@@ -2,6 +2,17 @@
 
 use std::io::{self, Write};
 
+use super::args::ReadArgs;
+
+/// Applies `--chomp`, if that is given.
+pub(super) fn chomped<'a>(args: &ReadArgs, out: &'a mut dyn Write) -> Box<dyn Write + 'a> {
+    if args.chomp {
+        Box::new(ChompWriter::new(out, args.delimiter.unwrap_or(b'\n')))
+    } else {
+        Box::new(out)
+    }
+}
+
 /// Writes everything to `out`, but holds each delimiter back until more follows.
 pub(crate) struct ChompWriter<W> {
     out: W,

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::args::ReadArgs;
-use super::chomp::ChompWriter;
+use super::chomp::chomped;
 use super::command::{CommandFailure, CommandInput};
 use super::follow;
 use super::setup::{printer, start_time, sync_output, without_start};
@@ -214,15 +214,7 @@ impl Consumer<'_> {
     }
 
     fn print(&mut self, end: Offset, out: &mut impl Write) -> anyhow::Result<()> {
-        let delimiter = self.args.delimiter.unwrap_or(b'\n');
-        let mut chomped;
-        let mut out: &mut dyn Write = if self.args.chomp {
-            chomped = ChompWriter::new(out, delimiter);
-            &mut chomped
-        } else {
-            out
-        };
-
+        let mut out = chomped(self.args, out);
         let range = ReadRange { from: self.range.from, to: Some(end) };
         let mut printer =
             printer(self.args, self.format.clone(), self.context, &mut out, (range, end));

@@ -6,7 +6,7 @@
 use std::io::{self, Write};
 
 use super::args::ReadArgs;
-use super::chomp::ChompWriter;
+use super::chomp::chomped;
 use super::command::{CommandFailure, CommandInput};
 use super::group_offsets::GroupOffsets;
 use super::merge::{Merge, Partition};
@@ -52,15 +52,6 @@ pub(super) fn read(
     topic::with_merge(name, args, format, context, |merge, now_us| {
         Consumer::start(group, name, args, now_us, merge)?.run(merge, &mut chomped(args, out))
     })
-}
-
-/// Applies `--chomp`, if that is given.
-fn chomped<'a>(args: &ReadArgs, out: &'a mut dyn Write) -> Box<dyn Write + 'a> {
-    if args.chomp {
-        Box::new(ChompWriter::new(out, args.delimiter.unwrap_or(b'\n')))
-    } else {
-        Box::new(out)
-    }
 }
 
 impl<'a> Consumer<'a> {
