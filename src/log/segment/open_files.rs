@@ -7,17 +7,14 @@
 //! All logs of a process share one bound, since the system's limit is for the whole process.
 
 use std::collections::VecDeque;
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use arc_swap::{ArcSwapOption, Guard};
-use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 
 use crate::locks::Mutex;
 use crate::log::base::system::fs::StorageFile;
-use crate::log::base::system::threading;
 use crate::log::index::Index;
 use crate::log::segment::pack::Pack;
 
@@ -42,33 +39,16 @@ pub(in crate::log) struct OpenFiles {
     pub(in crate::log) index: Index,
     /// The store as a pack, if it is one. It covers the segment, and may cover its neighbours.
     pub(in crate::log) pack: Option<Arc<Pack>>,
-    /// Error number of the first sync that failed. Locked during each sync.
-    failed_sync: threading::Mutex<Option<i32>>,
 }
 
 impl OpenFiles {
     pub(in crate::log) fn new(store: Arc<dyn StorageFile>, index: Index) -> Self {
-        OpenFiles { store, index, pack: None, failed_sync: threading::Mutex::new(None) }
+        OpenFiles { store, index, pack: None }
     }
 
     pub(in crate::log) fn of_pack(pack: Pack) -> Self {
         let store = Arc::clone(&pack.store);
         OpenFiles { pack: Some(Arc::new(pack)), ..OpenFiles::new(store, Index::Absent) }
-    }
-
-    /// Syncs the store. After one failure every further call fails: Linux reports a failed write-back once, and then
-    /// treats the pages that didn't reach the disk as clean.
-    pub(in crate::log) fn sync(
-        &self,
-        sync: impl FnOnce(&dyn StorageFile) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let mut failed = self.failed_sync.lock();
-        if let Some(error) = *failed {
-            return Err(io::Error::from_raw_os_error(error));
-        }
-        sync(&*self.store).inspect_err(|error| {
-            *failed = Some(error.raw_os_error().unwrap_or(Errno::IO.raw_os_error()));
-        })
     }
 }
 

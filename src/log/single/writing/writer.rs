@@ -13,7 +13,6 @@ mod active_segment;
 mod batch_check;
 mod early_sync;
 mod full_disk;
-mod preallocation;
 mod reset;
 mod seal;
 mod space_needed;
@@ -25,6 +24,7 @@ mod write_path;
 
 use std::borrow::Borrow;
 use std::io;
+use std::mem;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -38,12 +38,12 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{
     CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
 };
-use crate::log::index::{Index, MappedIndex};
+use crate::log::index::{ENTRY_BYTES, Index, MappedIndex};
 use crate::log::segment::open_files::OpenFiles;
 use crate::log::segment::{Segment, SegmentExtent};
 use crate::log::single::reading::view::View;
+use crate::log::store::{Store, StoreFile};
 use early_sync::EarlySync;
-use preallocation::Preallocation;
 use space_needed::SpaceNeeded;
 
 pub(in crate::log) use active_segment::{reopen_active, start_segment};
@@ -67,12 +67,9 @@ pub(in crate::log) struct Writer {
     config: LogConfig,
     view: Arc<View>,
     active: Arc<Segment>,
-    /// The files of the active segment.
+    /// The files of the active segment, as readers have them. The writer uses their index.
     files: Arc<OpenFiles>,
-    /// Where the next write goes in the active store.
-    position: u64,
-    /// The preallocated part of the active store, from `position` on.
-    preallocation: Preallocation,
+    store: Store,
     /// Length of the index file. Not a multiple of the entry size from the first append on.
     index_len: u64,
     /// The offset that the next staged record gets.
@@ -140,14 +137,16 @@ impl Writer {
         let next = active.base.plus(resume.extent.n_records);
         let early_sync = EarlySync::after(resume.extent.end, config.segment_bytes);
         view.set_last_timestamp_us(resume.last_timestamp_us);
+        let files = active.files()?;
+        let file = StoreFile::new(Arc::clone(&files.store), active.store_path());
+
         Ok(Writer {
             dir,
             config,
             view,
-            files: active.files()?,
             active,
-            position: resume.extent.end,
-            preallocation: Preallocation::none(resume.extent.end, role == Role::Member),
+            files,
+            store: Store::new(file, resume.extent.end, role == Role::Member),
             index_len: resume.index_len,
             next,
             synced: next,
@@ -237,7 +236,7 @@ impl Writer {
             n_more -= 1;
             stamp.batch.has_more = keeps_batches_whole && n_more > 0;
             self.buffer.reserve(size.max_frame_bytes());
-            self.buffer.add(self.active.base, self.position, stamp.offset, |out| {
+            self.buffer.add(self.active.base, self.store.end(), stamp.offset, |out| {
                 frame::encode_into(out, &record.stored_at(timestamp_us), &stamp)
             });
             stamp.offset = stamp.offset.next();
@@ -268,7 +267,7 @@ impl Writer {
     fn add_stored(&mut self, batch: StoredBatch, compressed: &[u8], sections: Sections<'_>) {
         let stamped = StoredBatch { unsynced: self.n_unsynced(), ..batch };
         let frame = stamped.encode(compressed, sections);
-        self.buffer.add_stored(self.active.base, self.position, batch.offset..batch.end(), &frame);
+        self.buffer.add_stored(self.active.base, self.store.end(), batch.offset..batch.end(), &frame);
         self.next = batch.end();
         self.last_timestamp_us = batch.last_timestamp_us();
     }
@@ -332,7 +331,7 @@ impl Writer {
                 created_ms: None,
             };
             self.buffer.reserve(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
-            self.buffer.add(self.active.base, self.position, record.offset, |out| {
+            self.buffer.add(self.active.base, self.store.end(), record.offset, |out| {
                 frame::encode_again(out, &record, &stamp)
             });
             self.next = self.next.next();
@@ -352,6 +351,16 @@ impl Writer {
         &mut self.buffer
     }
 
+    /// Continues in `segment`, after its last record. Returns the segment that was active.
+    fn switch_to(&mut self, segment: Arc<Segment>, files: Arc<OpenFiles>) -> Arc<Segment> {
+        let extent = segment.extent();
+        let file = StoreFile::new(Arc::clone(&files.store), segment.store_path());
+        self.store.switch_to(file, extent.end);
+        self.index_len = extent.n_records * ENTRY_BYTES;
+        self.files = files;
+        mem::replace(&mut self.active, segment)
+    }
+
     fn mapped(&self) -> Result<&MappedIndex, LogError> {
         match &self.files.index {
             Index::Mapped(index) => Ok(index),
@@ -362,10 +371,6 @@ impl Writer {
     /// The error if the index of the active segment isn't mapped. That is so only in a log that rejects appends.
     fn not_mapped(&self) -> LogError {
         self.index_error("write to", io::ErrorKind::PermissionDenied.into())
-    }
-
-    fn store_error(&self, action: &'static str, error: io::Error) -> LogError {
-        LogError::io(action, &self.active.store_path(), error)
     }
 
     fn index_error(&self, action: &'static str, error: io::Error) -> LogError {

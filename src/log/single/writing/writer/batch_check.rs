@@ -100,7 +100,7 @@ impl Writer {
     /// Whether the next segment has to be started before a batch of this size is staged.
     pub(in crate::log) fn is_full_for(&self, size: BatchSize) -> bool {
         let n_records = self.next.since(self.active.base);
-        let staged_end = self.position + self.buffer.bytes().len() as u64;
+        let staged_end = self.store.end() + self.buffer.bytes().len() as u64;
         let capacity = match &self.files.index {
             Index::Mapped(index) => index.capacity(),
             Index::Read(_) | Index::Absent => 0,

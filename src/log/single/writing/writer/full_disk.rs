@@ -1,13 +1,10 @@
 //! Resuming appends after a full disk, without opening the log again.
 //!
 //! After a failed sync, or a write to a broken disk, the state on disk is unknown. A full disk is different: the store
-//! is unchanged before `position`, and everything after it was never acknowledged and can be overwritten.
-
-use std::sync::Arc;
+//! is unchanged up to its end, and everything after that was never acknowledged and can be overwritten.
 
 use super::space_needed::SpaceNeeded;
 use crate::log::base::system::dir::SegmentFiles;
-use crate::log::base::system::fs;
 use crate::log::base::types::LogError;
 use crate::log::single::writing::writer::Writer;
 
@@ -36,16 +33,14 @@ impl Writer {
     /// the content was truncated when they were rejected, but that may have failed, and it wasn't synced.
     pub(in crate::log) fn discard_rejected(&mut self) -> Result<(), LogError> {
         let Some(SpaceNeeded::Bytes(_)) = self.space_needed else { return Ok(()) };
-        let cut = self.files.store.set_len(self.position);
-        cut.map_err(|error| self.store_error("truncate", error))?;
-        self.preallocation.reset(self.position);
+        self.store.trim()?;
         self.sync_or_latch()
     }
 
     /// Frees the preallocated space. A writer that rejects appends is left to [`Writer::resume`].
     pub(in crate::log) fn release_preallocation(&mut self) {
         if self.rejection().is_none() {
-            self.preallocation.release(&*self.files.store, self.position);
+            self.store.release_preallocation();
         }
     }
 
@@ -60,11 +55,7 @@ impl Writer {
 
     /// Syncs the store. After a failure appends are rejected until the log is opened again.
     fn sync_or_latch(&mut self) -> Result<(), LogError> {
-        let synced = self.files.sync(|store| store.sync_all());
-        synced.map_err(|error| {
-            let failure = self.store_error("sync", error);
-            self.latch(failure)
-        })
+        self.store.sync_all().map_err(|failure| self.latch(failure))
     }
 
     /// Accepts appends again if only a full disk stopped them, and there is free space now. It first allocates the
@@ -99,25 +90,21 @@ impl Writer {
     /// next appends.
     fn resume_store(&mut self, n_bytes: u64) -> Result<(), LogError> {
         self.reserve_index()?;
-        let store = Arc::clone(&self.files.store);
-        let end = self.position + n_bytes;
         if n_bytes > 0 {
-            if let Err(error) = fs::write_zeros(&*store, self.position, end) {
-                let _ = store.set_len(self.position);
-                return Err(self.store_error("allocate space in", error));
-            }
-            self.preallocation.reset(self.position);
-            self.preallocation.note_zeros(end);
+            self.store.allocate(n_bytes)?;
         }
+
         // Index entries of the rejected batches may be there without the first one. With the next append they would
         // count.
         let n_kept = self.active.extent().n_records;
         let n_rejected = self.next.since(self.active.next());
         let cleared = self.mapped()?.clear(n_kept, n_kept + n_rejected);
         cleared.map_err(|error| self.index_error("write to", error))?;
+
         // Linux may not have reported yet that writing back earlier pages failed. This sync would
         // report it.
         self.sync_or_latch()?;
+
         // A sync that is still in flight was meant to cover the rejected batches.
         self.n_truncations += 1;
         self.next = self.active.next();

@@ -1,6 +1,5 @@
 //! Sealing the active segment, when the next one is started or the log is closed.
 
-use std::io;
 use std::mem;
 use std::sync::Arc;
 
@@ -42,7 +41,7 @@ impl Writer {
             return Ok(());
         }
         // A backup copies only durable records.
-        if self.files.sync(|store| store.sync_data()).is_ok() {
+        if self.store.sync().is_ok() {
             self.set_synced(self.next);
         }
         let offsets = self.active.base..self.next;
@@ -92,12 +91,8 @@ impl Writer {
         let mut segments = (*self.view.segments()).clone();
         segments.push(Arc::clone(&segment));
         self.view.set_segments(segments);
-        mem::replace(&mut self.active, segment).seal();
-        self.files = files;
-        self.position = 0;
-        self.index_len = 0;
+        self.switch_to(segment, files).seal();
         self.early_sync = EarlySync::after(0, self.config.segment_bytes);
-        self.preallocation.reset(0);
         self.was_truncated = false;
         Ok(())
     }
@@ -105,14 +100,13 @@ impl Writer {
     /// Truncates the files of the active segment to their content, and syncs them.
     fn seal(&mut self) -> Result<(), LogError> {
         self.finish_early_sync()?;
-        let store = Arc::clone(&self.files.store);
-        if self.preallocation.reaches_past(self.position) {
-            store.set_len(self.position).map_err(|error| self.store_error("truncate", error))?;
-            self.preallocation.reset(self.position);
+        if self.store.has_preallocation() {
+            self.store.trim()?;
         }
-        self.observed_sync(|| self.files.sync(|store| store.sync_all()))?;
+        self.observed_sync()?;
         self.write_held_entries(self.next)?;
         self.set_synced(self.next);
+
         let index_len = self.next.since(self.active.base) * ENTRY_BYTES;
         if self.was_truncated {
             let replaced = self.replace_index(index_len);
@@ -126,9 +120,9 @@ impl Writer {
         Ok(())
     }
 
-    fn observed_sync(&self, sync: impl FnOnce() -> io::Result<()>) -> Result<(), LogError> {
+    fn observed_sync(&self) -> Result<(), LogError> {
         let mut stopwatch = Stopwatch::start(self.config.observer.as_ref());
-        sync().map_err(|error| self.store_error("sync", error))?;
+        self.store.sync_all()?;
         if let Some(observer) = &self.config.observer {
             observer.synced(stopwatch.lap());
         }

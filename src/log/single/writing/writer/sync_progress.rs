@@ -1,7 +1,5 @@
 //! Tracks which records are durable, and the syncs that run concurrently with appends.
 
-use std::sync::Arc;
-
 use super::space_needed::SpaceNeeded;
 use super::sync_task::SyncTask;
 use super::{Role, Writer};
@@ -11,8 +9,7 @@ impl Writer {
     /// A sync that covers all records written so far; `None` if all of them are durable.
     pub(in crate::log) fn sync_task(&self) -> Option<SyncTask> {
         let task = || SyncTask {
-            files: Arc::clone(&self.files),
-            store_path: self.active.store_path(),
+            file: self.store.file(),
             up_to: self.next,
             n_truncations: self.n_truncations,
         };
@@ -49,11 +46,11 @@ impl Writer {
 
     /// Starts an early sync if one is due. Only for a log that doesn't sync its appends.
     pub(super) fn start_early_sync(&mut self) {
-        if self.config.sync != SyncPolicy::Never || !self.early_sync.is_due(self.position) {
+        if self.config.sync != SyncPolicy::Never || !self.early_sync.is_due(self.store.end()) {
             return;
         }
         if let Some(task) = self.sync_task() {
-            self.early_sync.start(task, self.position, &self.config);
+            self.early_sync.start(task, self.store.end(), &self.config);
         }
     }
 

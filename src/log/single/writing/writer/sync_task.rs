@@ -1,16 +1,14 @@
 //! A sync that runs while appends continue.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::log::base::types::{LogError, ObserverHandle, Offset, Stopwatch};
-use crate::log::segment::open_files::OpenFiles;
+use crate::log::store::StoreFile;
 
 /// A sync of the active store, and what the writer has to know when it is done.
 #[derive(Debug)]
 pub(in crate::log) struct SyncTask {
-    pub(super) files: Arc<OpenFiles>,
-    pub(super) store_path: PathBuf,
+    pub(super) file: Arc<StoreFile>,
     /// All records below this offset were written before the sync.
     pub(super) up_to: Offset,
     /// The number of tail truncations by then. After another one, other records may have these offsets.
@@ -21,8 +19,7 @@ impl SyncTask {
     /// Syncs the store.
     pub(in crate::log) fn run(&self, observer: Option<&ObserverHandle>) -> Result<(), LogError> {
         let mut stopwatch = Stopwatch::start(observer);
-        let synced = self.files.sync(|store| store.sync_data());
-        synced.map_err(|error| LogError::io("sync", &self.store_path, error))?;
+        self.file.sync()?;
         if let Some(observer) = observer {
             observer.synced(stopwatch.lap());
         }

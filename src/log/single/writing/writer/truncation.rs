@@ -1,6 +1,5 @@
 //! Truncates the tail of the log, for a consensus layer.
 
-use std::io;
 use std::sync::Arc;
 
 use super::active_segment::reopen_unshared;
@@ -12,7 +11,6 @@ use crate::log::base::system::threading::MutexGuard;
 use crate::log::base::types::{LogError, Offset, SyncPolicy};
 use crate::log::index::{ENTRY_BYTES, Index};
 use crate::log::segment::SegmentExtent;
-use crate::log::segment::open_files::OpenFiles;
 use crate::log::single::writing::writer::Writer;
 
 impl Writer {
@@ -49,6 +47,7 @@ impl Writer {
     fn truncate_segments(&mut self, offset: Offset) -> Result<bool, LogError> {
         // The next record may have any timestamp that isn't below the last kept record's.
         let (last_timestamp_us, splits_batch) = self.record_before(offset)?;
+
         let mut segments = (*self.view.segments()).clone();
         // A pack takes no appends, so the segment after it stays.
         let follows_pack = self.pack_before(offset).is_some();
@@ -63,16 +62,18 @@ impl Writer {
             // The segment's files may still exist, and a retry wouldn't know of them.
             removed.map_err(LogError::into_unknown)?;
         }
+
         let Some(last) = segments.pop() else { return Ok(false) };
         if last.base != self.active.base || self.is_active_shared() {
-            self.active = reopen_unshared(&self.dir, &self.config, &last)?;
-            self.files = self.active.files()?;
-            self.index_len = self.active.extent().n_records * ENTRY_BYTES;
+            let reopened = reopen_unshared(&self.dir, &self.config, &last)?;
+            let files = reopened.files()?;
+            self.switch_to(reopened, files);
         }
         if splits_batch {
             self.close_before_truncation(offset)?;
         }
         self.truncate_active(offset)?;
+
         segments.push(Arc::clone(&self.active));
         self.view.set_segments(segments);
         self.last_timestamp_us = last_timestamp_us;
@@ -114,8 +115,7 @@ impl Writer {
     /// Makes the index say that the segment was closed at `offset`, which lies inside of a batch. Otherwise a crash
     /// would make the first records of the batch look like part of a batch that was never acknowledged.
     fn close_before_truncation(&mut self, offset: Offset) -> Result<(), LogError> {
-        let synced = self.files.sync(|store| store.sync_all());
-        synced.map_err(|error| self.store_error("sync", error).into_unknown())?;
+        self.store.sync_all().map_err(LogError::into_unknown)?;
         self.replace_index(offset.since(self.active.base) * ENTRY_BYTES)
     }
 
@@ -127,6 +127,7 @@ impl Writer {
         let n_kept = offset.since(self.active.base);
         let position = self.active.end_before(&self.files, offset)?;
         self.active.publish(SegmentExtent { n_records: n_kept, end: position });
+
         let files = Arc::clone(&self.files);
         let Index::Mapped(index) = &files.index else { return Err(self.not_mapped()) };
         let truncate_index = || {
@@ -144,12 +145,11 @@ impl Writer {
         })?;
         let synced = index.file().sync_all();
         synced.map_err(|error| self.index_error("sync", error).into_unknown())?;
-        self.position = position;
-        self.preallocation.reset(position);
+
+        debug_assert_eq!(self.store.end(), extent.end, "the truncation could leave a gap");
         self.early_sync = EarlySync::after(position, self.config.segment_bytes);
         self.next = offset;
-        let shortened = shorten(&files, extent.end, position);
-        shortened.map_err(|error| self.store_error("truncate", error).into_unknown())?;
+        self.store.truncate(position).map_err(LogError::into_unknown)?;
         self.write_held_entries(offset)?;
         self.set_synced(offset);
         Ok(())
@@ -162,25 +162,4 @@ impl Writer {
         let old = self.mapped()?.file();
         self.dir.replace_file(&path, |new| fs::copy(&**old, &**new, 0..index_len)).map(drop)
     }
-}
-
-/// Truncates a store whose frames end at `end` to the length `to`. After a power cut at any moment the disk has the
-/// start of the store without a gap.
-///
-/// The kernel zeroes the rest of the page after the new end. Some sectors of that page may reach the disk before the
-/// new length does, and a record after zeros would look as if those in between were lost. So the last page is truncated
-/// sector by sector, and each step is synced.
-fn shorten(files: &OpenFiles, end: u64, to: u64) -> io::Result<()> {
-    const PAGE_BYTES: u64 = 4096;
-    const SECTOR_BYTES: u64 = 512;
-    let mut len = to.next_multiple_of(PAGE_BYTES).min(end.next_multiple_of(SECTOR_BYTES));
-    let cut = |len| {
-        files.store.set_len(len)?;
-        files.sync(|store| store.sync_all())
-    };
-    while len > to {
-        cut(len)?;
-        len -= SECTOR_BYTES;
-    }
-    cut(to)
 }

@@ -6,7 +6,6 @@ use tracing::info_span;
 
 use super::space_needed::SpaceNeeded;
 use super::{Role, Writer};
-use crate::log::base::system::fs;
 use crate::log::base::types::{Commit, LogError, Offset, SPANS, Stopwatch, SyncPolicy};
 use crate::log::segment::SegmentExtent;
 use crate::log::segment::own_store::FirstFrame;
@@ -17,13 +16,15 @@ impl Writer {
         if self.buffer.bytes().is_empty() {
             return Ok(());
         }
+
         self.poll_early_sync().map_err(|failure| self.latch(failure))?;
         // This comes first, so that a full disk is usually noticed before anything of the group is written.
         self.reserve_index().map_err(|error| self.reject_staged(error))?;
+
         let mut stopwatch = Stopwatch::start(self.config.observer.as_ref());
-        self.write_frames()?;
+        let start = self.write_frames()?;
         let times = self.sync_frames(&mut stopwatch).map_err(|failure| self.latch(failure))?;
-        self.write_entries()?;
+        self.write_entries(start)?;
         self.finish_write(times);
         self.start_early_sync();
         Ok(())
@@ -32,7 +33,7 @@ impl Writer {
     /// Reserves space for the index entries of all records up to the staged ones.
     pub(super) fn reserve_index(&mut self) -> Result<(), LogError> {
         let mut result = self.try_to_reserve_index();
-        if result.is_err() && self.preallocation.release(&*self.files.store, self.position) {
+        if result.is_err() && self.store.release_preallocation() {
             result = self.try_to_reserve_index();
         }
         self.index_len = result?;
@@ -59,21 +60,15 @@ impl Writer {
         error
     }
 
-    fn write_frames(&mut self) -> Result<(), LogError> {
-        let n_bytes = self.buffer.bytes().len() as u64;
-        if self.position == 0 && self.view.knows_stores() {
-            self.active.first_frame.set(FirstFrame::of(self.buffer.bytes()));
+    /// Appends the staged frames to the store, and returns the position of the first.
+    fn write_frames(&mut self) -> Result<u64, LogError> {
+        let frames = self.buffer.bytes();
+        let n_bytes = frames.len() as u64;
+        if self.store.end() == 0 && self.view.knows_stores() {
+            self.active.first_frame.set(FirstFrame::of(frames));
         }
-        let store = &*self.files.store;
-        self.preallocation.reserve(store, self.position, n_bytes, self.config.segment_bytes);
-        let _writing = info_span!(target: SPANS, "write", n_bytes).entered();
-        fs::write_full(store, self.buffer.bytes(), self.position).map_err(|error| {
-            // The rejected records must not appear when the log is opened again, since the caller may append them once
-            // more. If truncating them fails as well, a prefix of them may.
-            let _ = self.files.store.set_len(self.position);
-            let failure = self.store_error("write to", error);
-            self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes))
-        })
+        let appended = self.store.append(frames, self.config.segment_bytes);
+        appended.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes)))
     }
 
     /// Syncs the frames if the policy says so. Returns how long the write took, and the sync.
@@ -81,28 +76,25 @@ impl Writer {
         &mut self,
         stopwatch: &mut Stopwatch,
     ) -> Result<(Duration, Option<Duration>), LogError> {
-        let n_bytes = self.buffer.bytes().len() as u64;
-        self.position += n_bytes;
         // Otherwise a power cut could take records of a transaction that commits later.
         let syncs = self.syncs_appends() || self.buffer.has_transaction;
         // A cluster node also syncs almost every write, though not here.
         if syncs || self.role == Role::Member {
-            let end = self.config.segment_bytes;
-            self.preallocation.zero_fill(&*self.files.store, self.position, n_bytes, end);
+            self.store.zero_fill(self.buffer.bytes().len() as u64, self.config.segment_bytes);
         }
         let write = stopwatch.lap();
+
         if syncs {
             let _syncing = info_span!(target: SPANS, "fsync").entered();
-            let synced = self.files.sync(|store| store.sync_data());
-            synced.map_err(|error| self.store_error("sync", error))?;
+            self.store.sync()?;
             self.set_synced(self.next);
         }
         Ok((write, syncs.then(|| stopwatch.lap())))
     }
 
-    /// Writes the index entries of the frames. That can fail on a full disk although space was reserved: copy-on-write
-    /// file systems never overwrite a block.
-    fn write_entries(&mut self) -> Result<(), LogError> {
+    /// Writes the index entries of the frames from `start` on. That can fail on a full disk although space was
+    /// reserved: copy-on-write file systems never overwrite a block.
+    fn write_entries(&mut self, start: u64) -> Result<(), LogError> {
         let n_bytes = self.buffer.bytes().len() as u64;
         let entries = self.buffer.entries();
         let first = self.next.since(self.active.base) - entries.len() as u64;
@@ -111,11 +103,9 @@ impl Writer {
             return Ok(());
         }
         let Err(error) = self.mapped()?.store(first, entries) else { return Ok(()) };
-        // The rejected records must not appear when the log is opened again. With this sync they don't even after a
-        // power cut.
-        self.position -= n_bytes;
-        let cut = self.files.store.set_len(self.position);
-        let _ = cut.and_then(|()| self.files.sync(|store| store.sync_all()));
+
+        // The rejected records must not appear when the log is opened again.
+        self.store.undo_append(start);
         let failure = self.index_error("write to", error);
         Err(self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes)))
     }
@@ -143,7 +133,7 @@ impl Writer {
         }
         self.published_timestamp_us = self.last_timestamp_us;
         let n_records = self.next.since(self.active.base);
-        self.active.publish(SegmentExtent { n_records, end: self.position });
+        self.active.publish(SegmentExtent { n_records, end: self.store.end() });
         self.view.set_last_timestamp_us(self.last_timestamp_us);
         self.view.set_append_offset(self.next);
     }

@@ -123,12 +123,6 @@ impl Preallocation {
         }
     }
 
-    /// Notes that there are zeros up to `end`.
-    pub(super) fn note_zeros(&mut self, end: u64) {
-        self.zeroed = end;
-        self.reserved = self.reserved.max(end);
-    }
-
     /// Frees the zeros and the reserved blocks after `position`, since something else needs the space, and reserves no
     /// more in this segment. Returns whether there may be more free space now. Each later call truncates the store
     /// again, since an earlier truncation may have failed.
