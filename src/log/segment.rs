@@ -271,8 +271,8 @@ impl Segment {
         self.pack.as_ref().map_or_else(|| self.extent().end, |head| head.frame_bytes)
     }
 
-    /// See [`PackHead::count`]. A plain segment passes on the size of its store.
-    pub(in crate::log) fn count(&self) -> u64 {
+    /// The bytes that count towards a size limit, without the index. A pack may count fewer than it has.
+    pub(in crate::log) fn counted_bytes(&self) -> u64 {
         self.pack.as_ref().and_then(|head| head.count).unwrap_or(self.extent().end)
     }
 

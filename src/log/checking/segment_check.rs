@@ -15,7 +15,7 @@ use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::Access;
 use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::frames::frame_cursor::RecordPosition;
-use crate::log::frames::frame_lengths::FrameRun;
+use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{Entry, EntryReader, SparseIndex};
 use crate::log::single::opening::damage::MAX_LISTED;
 use crate::log::single::opening::examine::{OtherWriter, examine_fully};
@@ -279,10 +279,10 @@ impl Checker {
 fn mark_stale(examined: &mut SegmentReport) {
     let start = RecordPosition { offset: examined.base(), position: Position(0) };
     match &mut examined.state {
-        State::Unclean { stale, .. } => *stale = FrameRun::unknown(start),
+        State::Unclean { stale, .. } => *stale = FrameLengths::unknown(start),
         State::Clean => {
             let sparse = SparseIndex::default();
-            let stale = FrameRun::unknown(start);
+            let stale = FrameLengths::unknown(start);
             let doubtful = Position(examined.extent.end);
             examined.state = State::Unclean { sparse, stale, doubtful, torn_tail: None };
         }

@@ -53,7 +53,7 @@ pub(in crate::log) struct FrameCursor {
     demands_whole_batches: bool,
 }
 
-/// A stored batch whose frame was found intact, or at least the outline of a plain one.
+/// A stored batch whose frame was found intact, or at least the outline of an uncompressed one.
 #[derive(Debug)]
 struct EnteredBatch {
     batch: StoredBatch,
@@ -63,7 +63,7 @@ struct EnteredBatch {
     /// The record of the batch that was asked for last.
     record: Option<ExpandedRecord>,
     /// Set if the batch is read in place, which needs neither of the two fields above.
-    plain: Option<UncompressedBatch>,
+    uncompressed: Option<UncompressedBatch>,
 }
 
 impl EnteredBatch {
@@ -371,7 +371,7 @@ impl FrameCursor {
         self.checksummed = true;
         let position = self.position;
         let slices = Slices::default();
-        let entered = EnteredBatch { batch, position, n_bytes, slices, record: None, plain: None };
+        let entered = EnteredBatch { batch, position, n_bytes, slices, record: None, uncompressed: None };
         self.batch = Some(Box::new(entered));
         Ok(NextFrame::Batch)
     }
@@ -379,8 +379,8 @@ impl FrameCursor {
     /// If the last record came from a stored batch: the size of that batch for each byte of its expansion.
     pub(in crate::log) fn last_batch_ratio(&self) -> Option<f64> {
         let entered = self.batch.as_ref()?;
-        let ratio = match &entered.plain {
-            Some(plain) => plain.expanded_ratio()?,
+        let ratio = match &entered.uncompressed {
+            Some(uncompressed) => uncompressed.expanded_ratio()?,
             None => entered.n_bytes as f64 / entered.record.as_ref()?.slice.whole_bytes as f64,
         };
         let has_last = entered.batch.offset < self.expected && self.expected <= entered.batch.end();
@@ -390,8 +390,8 @@ impl FrameCursor {
     /// The offset and the frame of the record that was asked for last in a stored batch.
     fn expanded_frame(&self) -> Option<(Offset, &[u8])> {
         let entered = self.batch.as_ref()?;
-        match &entered.plain {
-            Some(plain) => plain.expanded_frame(),
+        match &entered.uncompressed {
+            Some(uncompressed) => uncompressed.expanded_frame(),
             None => entered.record.as_ref().map(|record| (record.offset, record.frame())),
         }
     }
@@ -400,8 +400,8 @@ impl FrameCursor {
     fn expand(&mut self) -> Result<(), FrameError> {
         let offset = self.expected;
         let entered = self.batch.as_deref_mut().ok_or(NOT_IN_MEMORY)?;
-        if let Some(plain) = &mut entered.plain {
-            return plain.expand(&mut self.reader, offset);
+        if let Some(uncompressed) = &mut entered.uncompressed {
+            return uncompressed.expand(&mut self.reader, offset);
         }
         if let Some(record) = &mut entered.record
             && (record.offset..record.slice.offsets.end).contains(&offset)

@@ -11,24 +11,24 @@ use crate::log::index::Entry;
 /// The most memory that the lengths may take. A segment of 1 GiB with records of 1 KiB takes 2 MiB.
 const MAX_LENGTHS_BYTES: usize = 16 << 20;
 
-/// Consecutive frames, from a known position on.
+/// The lengths of consecutive frames, from a known position on.
 #[derive(Clone, Debug)]
-pub(in crate::log) struct FrameRun {
+pub(in crate::log) struct FrameLengths {
     start: RecordPosition,
     /// The length of each frame as a varint; `None` if they aren't known or would take too much
     /// memory.
     lengths: Option<Vec<u8>>,
 }
 
-impl FrameRun {
-    /// A run that starts empty and is filled by [`FrameRun::note`].
+impl FrameLengths {
+    /// No lengths yet. They are added by [`FrameLengths::note`].
     pub(in crate::log) fn new(start: RecordPosition) -> Self {
-        FrameRun { start, lengths: Some(Vec::new()) }
+        FrameLengths { start, lengths: Some(Vec::new()) }
     }
 
-    /// A run whose lengths aren't known: to write its index, the frames have to be read again.
+    /// Lengths that aren't known: to write the index, the frames have to be read again.
     pub(in crate::log) fn unknown(start: RecordPosition) -> Self {
-        FrameRun { start, lengths: None }
+        FrameLengths { start, lengths: None }
     }
 
     /// Adds the next record, with the length of its frame. In a stored batch, that is 0 for all records but the last.
@@ -71,20 +71,20 @@ mod tests {
 
     #[test]
     fn entries_are_where_the_frames_are() {
-        let mut run = FrameRun::new(START);
-        [22, 300, 1 << 20].into_iter().for_each(|frame_bytes| run.note(frame_bytes));
+        let mut lengths = FrameLengths::new(START);
+        [22, 300, 1 << 20].into_iter().for_each(|frame_bytes| lengths.note(frame_bytes));
         let entry = |relative, position| Entry {
             relative: RelativeOffset(relative),
             position: Position(position),
         };
-        let entries: Vec<Entry> = run.entries(Offset(100)).expect("known").collect();
+        let entries: Vec<Entry> = lengths.entries(Offset(100)).expect("known").collect();
         assert_eq!(entries, [entry(5, 1000), entry(6, 1022), entry(7, 1322)]);
     }
 
     #[test]
     fn too_many_frames_are_forgotten() {
-        let mut run = FrameRun::new(START);
-        (0..=MAX_LENGTHS_BYTES).for_each(|_| run.note(22));
-        assert!(run.entries(Offset(100)).is_none());
+        let mut lengths = FrameLengths::new(START);
+        (0..=MAX_LENGTHS_BYTES).for_each(|_| lengths.note(22));
+        assert!(lengths.entries(Offset(100)).is_none());
     }
 }

@@ -1,6 +1,6 @@
 //! Deleted records: those below the offset that Kafka's DeleteRecords has given the log.
 //!
-//! Only whole segments leave the disk, so the rule for reading hides the rest. Raw reads still return them, and so
+//! Only whole segments leave the disk, so isolation hides the rest. Raw reads still return them, and so
 //! retention, packing, producer tables, snapshots and uploads go by segments alone.
 //!
 //! The offset is in the catalog, where one write serves many logs. The log's file `outcomes` has a copy, which may lag,

@@ -74,14 +74,14 @@ impl Segment {
         let mut n_back = 0;
         while n_back <= relative {
             for at in self.known_positions(&files.index, relative - n_back).into_iter().flatten() {
-                if let Some(mut plain) =
+                if let Some(mut uncompressed) =
                     UncompressedBatch::read(&mut reader, at.position.0, extent.end)
-                    && (plain.batch().offset..plain.batch().end()).contains(&at.offset)
+                    && (uncompressed.batch().offset..uncompressed.batch().end()).contains(&at.offset)
                 {
                     // A cursor would read a whole block, where a single read needs only this section. If the section is
                     // damaged, the cursor reports that.
-                    let _ = plain.load(&mut reader, at.offset);
-                    return Ok(FrameCursor::at_uncompressed_batch(reader, self.base, plain));
+                    let _ = uncompressed.load(&mut reader, at.offset);
+                    return Ok(FrameCursor::at_uncompressed_batch(reader, self.base, uncompressed));
                 }
                 match reader.frame_holding(at.position.0, extent.end, at.offset) {
                     Ok(frame) => {

@@ -17,12 +17,12 @@ impl FrameCursor {
     pub(in crate::log) fn at_uncompressed_batch(
         reader: FrameReader,
         base: Offset,
-        plain: UncompressedBatch,
+        uncompressed: UncompressedBatch,
     ) -> FrameCursor {
-        let position = Position(plain.position);
-        let start = RecordPosition { offset: plain.batch().offset, position };
+        let position = Position(uncompressed.position);
+        let start = RecordPosition { offset: uncompressed.batch().offset, position };
         let mut cursor = FrameCursor::with_reader(reader, base, start);
-        cursor.enter_in_place(plain);
+        cursor.enter_in_place(uncompressed);
         cursor
     }
 
@@ -31,7 +31,7 @@ impl FrameCursor {
     pub(super) fn enter_uncompressed_batch(&mut self, end: u64) -> bool {
         self.cached_as.is_some()
             && UncompressedBatch::read(&mut self.reader, self.position, end)
-                .is_some_and(|plain| self.enter_in_place(plain))
+                .is_some_and(|uncompressed| self.enter_in_place(uncompressed))
             && self.meets_demand(end)
     }
 
@@ -46,12 +46,12 @@ impl FrameCursor {
         if self.current_batch().is_some() {
             return Ok(false);
         }
-        let Some(plain) = UncompressedBatch::try_read(&mut self.reader, self.position, end)? else {
+        let Some(uncompressed) = UncompressedBatch::try_read(&mut self.reader, self.position, end)? else {
             return Ok(false);
         };
-        let batch = *plain.batch();
-        let n_bytes = plain.n_bytes;
-        let [first, last] = plain.check(&mut self.reader)?;
+        let batch = *uncompressed.batch();
+        let n_bytes = uncompressed.n_bytes;
+        let [first, last] = uncompressed.check(&mut self.reader)?;
         let first = frame::decode_with(&first, true)?;
         let last = frame::decode_with(&last, true)?;
         self.enter(batch, n_bytes)?;
@@ -83,18 +83,18 @@ impl FrameCursor {
 
     /// In an uncompressed batch, moves past the section with the next record. Returns `false` anywhere else.
     pub(in crate::log) fn skip_section(&mut self) -> bool {
-        let plain = self.current_batch().and_then(|entered| entered.plain.as_ref());
-        let Some(next) = plain.and_then(|plain| plain.end_of_section(self.expected)) else {
+        let uncompressed = self.current_batch().and_then(|entered| entered.uncompressed.as_ref());
+        let Some(next) = uncompressed.and_then(|uncompressed| uncompressed.end_of_section(self.expected)) else {
             return false;
         };
         self.advance_in_batch(next);
         true
     }
 
-    fn enter_in_place(&mut self, plain: UncompressedBatch) -> bool {
-        let is_entered = self.enter(*plain.batch(), plain.n_bytes).is_ok();
+    fn enter_in_place(&mut self, uncompressed: UncompressedBatch) -> bool {
+        let is_entered = self.enter(*uncompressed.batch(), uncompressed.n_bytes).is_ok();
         if is_entered && let Some(entered) = &mut self.batch {
-            entered.plain = Some(plain);
+            entered.uncompressed = Some(uncompressed);
         }
         is_entered
     }
@@ -105,22 +105,22 @@ impl FrameCursor {
     pub(super) fn read_next_bytes(&mut self, end: u64) {
         if self.current_batch().is_none() && !self.enter_uncompressed_batch(end) {
             self.reader.holds_or_reads(self.position, end);
-        } else if let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) {
-            let _ = plain.load(&mut self.reader, self.expected);
+        } else if let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) {
+            let _ = uncompressed.load(&mut self.reader, self.expected);
         }
     }
 
     /// Makes sure that [`FrameCursor::stored_frame`] can return the current batch. Returns `false` if some of it is
     /// damaged or can't be read.
     pub(in crate::log) fn load_whole_batch(&mut self, end: u64) -> bool {
-        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else { return true };
-        plain.forget_buffer();
-        let read = self.reader.read_frame(plain.position, end, plain.batch().offset);
+        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else { return true };
+        uncompressed.forget_buffer();
+        let read = self.reader.read_frame(uncompressed.position, end, uncompressed.batch().offset);
         let stored =
-            read.ok().and_then(|n_bytes| self.reader.stored_batch(plain.position, n_bytes));
-        let is_intact = stored.is_some_and(|stored| stored.batch == *plain.batch());
+            read.ok().and_then(|n_bytes| self.reader.stored_batch(uncompressed.position, n_bytes));
+        let is_intact = stored.is_some_and(|stored| stored.batch == *uncompressed.batch());
         if is_intact {
-            plain.trust_buffer();
+            uncompressed.trust_buffer();
         }
         is_intact
     }
@@ -128,17 +128,17 @@ impl FrameCursor {
     /// If the cursor reads an uncompressed batch in place: the number of its transaction, or 0.
     #[inline(always)]
     pub(in crate::log) fn transaction_in_place(&self) -> Option<u64> {
-        Some(self.current_batch()?.plain.as_ref()?.batch().transaction)
+        Some(self.current_batch()?.uncompressed.as_ref()?.batch().transaction)
     }
 
     /// In an uncompressed batch, appends the frames of the next records before `until`, but never that of its last
     /// record. Returns the bytes that they take in the batch.
     pub(in crate::log) fn expand_run(&mut self, until: Offset, frames: &mut Vec<u8>) -> usize {
         let from = self.expected;
-        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else { return 0 };
-        let Some(start) = plain.start_of_run(from) else { return 0 };
-        let last = Offset(plain.batch().end().0 - 1);
-        let end = plain.expand_run(&self.reader, until.min(last), frames);
+        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else { return 0 };
+        let Some(start) = uncompressed.start_of_run(from) else { return 0 };
+        let last = Offset(uncompressed.batch().end().0 - 1);
+        let end = uncompressed.expand_run(&self.reader, until.min(last), frames);
         self.advance_in_batch(from.plus(end.n_records - start.n_records));
         end.position - start.position
     }
@@ -153,11 +153,11 @@ impl FrameCursor {
         let segment = self.base;
         let position = Position(self.position);
         let from = self.expected;
-        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else {
+        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else {
             return (Run::default(), from);
         };
-        let Some(start) = plain.start_of_run(from) else { return (Run::default(), from) };
-        let end = plain.take_run(
+        let Some(start) = uncompressed.start_of_run(from) else { return (Run::default(), from) };
+        let end = uncompressed.take_run(
             &self.reader,
             until,
             #[inline(always)]
@@ -166,7 +166,7 @@ impl FrameCursor {
         let next = from.plus(end.n_records - start.n_records);
         self.advance_in_batch(next);
         let run = self.batch.as_ref().and_then(|entered| {
-            let held = entered.plain.as_ref()?.held_from(&self.reader, start);
+            let held = entered.uncompressed.as_ref()?.held_from(&self.reader, start);
             let bytes = held.get(..end.position - start.position)?;
             Some(Run::in_batch(&entered.batch, bytes, start, segment, position))
         });

@@ -1,4 +1,4 @@
-//! The rule for reading, for the log's writer and for a reader beside it.
+//! Isolation, for the log's writer and for a reader beside it.
 
 mod damage;
 mod golden;

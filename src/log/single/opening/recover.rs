@@ -23,7 +23,7 @@ use crate::log::base::types::{
 };
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
-use crate::log::frames::frame_lengths::FrameRun;
+use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{ENTRY_BYTES, Entry, EntryWriter};
 use crate::log::segment::pack::{Pack, rewrite};
 use crate::log::segment::{Lookup, corruption};
@@ -255,7 +255,7 @@ fn close_cleanly(
     dir: &LogDir,
     segment: &mut SegmentReport,
     files: Files,
-    stale: &FrameRun,
+    stale: &FrameLengths,
 ) -> Result<(), LogError> {
     let store_path = dir.store_path(segment.base());
     let index_path = dir.index_path(segment.base());
@@ -303,7 +303,7 @@ fn write_entries(
     store: &Arc<dyn StorageFile>,
     file: &dyn StorageFile,
     segment: &SegmentReport,
-    stale: &FrameRun,
+    stale: &FrameLengths,
 ) -> io::Result<()> {
     let base = segment.base();
     let start = stale.start();

@@ -13,7 +13,7 @@ use crate::log::base::system::fs::{StorageFile, read_full};
 use crate::log::base::types::{CorruptReason, Offset, Position, RelativeOffset, TornTail};
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
-use crate::log::frames::frame_lengths::FrameRun;
+use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{Entry, Index, SparseIndex};
 use crate::log::segment::{SegmentExtent, corruption};
 
@@ -58,8 +58,8 @@ pub(in crate::log) struct RecoveryScan {
 
 /// What a scan remembers of the intact records that it has read.
 struct IntactRecords {
-    /// The frames that were read, if they are kept for the index.
-    run: FrameRun,
+    /// The lengths of the frames that were read, if they are kept for the index.
+    lengths: FrameLengths,
     sparse: SparseIndex,
     last: LastRecord,
     /// The start of the last batch that has more than one record.
@@ -96,7 +96,7 @@ impl RecoveryScan {
         // Only the newest segment may be both large and unclean, so only its frames are kept in
         // memory.
         let is_newest = report.files.next_base.is_none();
-        let run = if is_newest { FrameRun::new(start) } else { FrameRun::unknown(start) };
+        let lengths = if is_newest { FrameLengths::new(start) } else { FrameLengths::unknown(start) };
         let mut sparse = SparseIndex::default();
         if start.position.0 > 0 {
             sparse.keep(Entry { relative: RelativeOffset(0), position: Position(0) });
@@ -112,7 +112,7 @@ impl RecoveryScan {
             claims_all: report.was_closed(),
             next_base: report.files.next_base,
             intact: IntactRecords {
-                run,
+                lengths,
                 sparse,
                 last: LastRecord::default(),
                 batch: BatchStart { at: start, before: LastRecord::default() },
@@ -153,7 +153,7 @@ impl RecoveryScan {
                 Ok(record) => {
                     on_intact(Intact::Record(&record));
                     self.intact.note(&record);
-                    self.intact.run.note(self.cursor.position() - here.position.0);
+                    self.intact.lengths.note(self.cursor.position() - here.position.0);
                     self.take_run(on_intact);
                 }
                 Err(FrameError::Io(error)) => return Err(error),
@@ -196,12 +196,12 @@ impl RecoveryScan {
                 on_intact(Intact::Between { offsets, position: first.position });
                 self.intact.note(first);
                 for _ in first.offset.0..last.offset.0 {
-                    self.intact.run.note(0);
+                    self.intact.lengths.note(0);
                 }
             }
             on_intact(Intact::Record(last));
             self.intact.note(last);
-            self.intact.run.note(last.frame_bytes);
+            self.intact.lengths.note(last.frame_bytes);
         };
         match self.cursor.skip_uncompressed_batch(self.end, take) {
             Ok(is_taken) => Ok(is_taken),
@@ -215,7 +215,7 @@ impl RecoveryScan {
         let take = |record: &RecordRef<'_>| {
             on_intact(Intact::Record(record));
             self.intact.note(record);
-            self.intact.run.note(record.frame_bytes);
+            self.intact.lengths.note(record.frame_bytes);
             true
         };
         self.cursor.take_run(Offset(u64::MAX), self.end, |_| true, take);
@@ -293,7 +293,7 @@ impl RecoveryScan {
         let doubtful = self.doubtful().min(position);
         report.state = State::Unclean {
             sparse: self.intact.sparse,
-            stale: self.intact.run,
+            stale: self.intact.lengths,
             doubtful,
             torn_tail,
         };
@@ -308,7 +308,7 @@ impl RecoveryScan {
         }
         let n_synced =
             self.here().offset.since(self.base).saturating_sub(1 + u64::from(self.intact.unsynced));
-        let start = self.intact.run.start().position;
+        let start = self.intact.lengths.start().position;
         self.intact.sparse.floor(n_synced).map_or(start, |entry| entry.position.max(start))
     }
 }

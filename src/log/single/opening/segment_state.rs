@@ -11,7 +11,7 @@ use crate::log::base::system::fs::{Access, FileId, StorageFile};
 use crate::log::base::types::{LogError, Offset, Position, TornTail};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::frames::frame_error::FrameError;
-use crate::log::frames::frame_lengths::FrameRun;
+use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::frames::frame_summary::FrameSummary;
 use crate::log::index::{self, ENTRY_BYTES, SparseIndex};
 use crate::log::segment::{Lookup, Segment, SegmentExtent, read_frame_at};
@@ -154,7 +154,7 @@ pub(in crate::log) enum State {
         /// Positions of some records, since the index can't be relied on.
         sparse: SparseIndex,
         /// The frames whose index entries have to be written again.
-        stale: FrameRun,
+        stale: FrameLengths,
         /// The store may not be durable from here on.
         doubtful: Position,
         /// The bytes after the last record, unless they are all zeros.

@@ -84,7 +84,7 @@ pub(in crate::log) fn write(
                 written.map_err(|error| new.write_failed(error))
             },
         )?;
-        new.writer.inherit(input.count());
+        new.writer.inherit(input.counted_bytes());
         new.writer.extend_to(input.next());
         new.note_time(old.last_timestamp_us);
     }

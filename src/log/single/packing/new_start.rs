@@ -22,7 +22,7 @@ pub(in crate::log) fn write(
     let head =
         PackHead { base, written_us: now_us, compacted_to, count: old.count.and(Some(0)), ..old };
     let mut new = NewPack::create(dir, head, layout)?;
-    new.writer.inherit(input.count());
+    new.writer.inherit(input.counted_bytes());
     input.for_each_frame(
         &*input.files()?,
         |batch| batch.offset >= start,

@@ -334,7 +334,7 @@ impl<'a> PackPass<'a> {
             n_removed += self.copy(&input.segment, filter, &mut new, output)?;
             // The count of an input's removed records must not go to the records of the other inputs.
             let kept_bytes = new.head().frame_bytes - frames_before;
-            new.writer.inherit(input.segment.count().min(kept_bytes));
+            new.writer.inherit(input.segment.counted_bytes().min(kept_bytes));
             new.writer.note_time(input.last_timestamp_us);
         }
         let file_bytes = new.writer.end_blocks().map_err(|error| new.write_failed(error))?;

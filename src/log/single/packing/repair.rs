@@ -53,7 +53,7 @@ impl OldSegment {
             base: segment.base,
             extent: segment.extent(),
             head: segment.pack.as_deref().copied().unwrap_or_default(),
-            count: segment.count(),
+            count: segment.counted_bytes(),
             index_bytes: segment.index_bytes(),
             is_withheld: segment.is_withheld(),
         }

@@ -2,7 +2,8 @@
 
 mod batch_run;
 mod position;
-mod ruling;
+mod isolation;
+mod isolation_state;
 mod whole_batches;
 
 use std::ops::Range;
@@ -11,8 +12,8 @@ use std::sync::Arc;
 pub(crate) use self::batch_run::{BatchInBuffer, BatchRun, RunEnd};
 pub(crate) use self::whole_batches::ScanItem;
 use super::fingerprint::Fingerprint;
-use super::gate::{Gate, Step};
-use super::rule::Ruling;
+use self::isolation_state::{IsolationState, Step};
+use super::isolation::ReadAction;
 use super::view::View;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{LogError, Offset, Position};
@@ -45,7 +46,7 @@ pub struct Scan {
     /// Whether the scan ends with the file that it is reading.
     is_pinned: bool,
     uses_cache: bool,
-    gate: Gate,
+    isolation: IsolationState,
 }
 
 /// The position of a scan in its segment.
@@ -79,7 +80,7 @@ impl Scan {
             last: None,
             is_pinned: false,
             uses_cache: true,
-            gate: Gate::RAW,
+            isolation: IsolationState::RAW,
         })
     }
 
@@ -155,8 +156,8 @@ impl Scan {
         }
         if let Some(transaction) = current.cursor.transaction_in_place() {
             let is_shown = transaction == 0
-                || self.gate.is_raw
-                || matches!(self.view.rule_on(self.at, transaction), Ok(Ruling::Show));
+                || self.isolation.is_raw
+                || matches!(self.view.read_action(self.at, transaction), Ok(ReadAction::Show));
             if !is_shown {
                 return Run::default();
             }
@@ -165,7 +166,7 @@ impl Scan {
             self.at = next;
             return run;
         }
-        let admits = |frame: &[u8]| self.gate.passes_at_a_glance(frame);
+        let admits = |frame: &[u8]| self.isolation.passes_at_a_glance(frame);
         let run = current.cursor.take_run(current.until.min(to), current.end, admits, take);
         if let Some(last) = run.last() {
             self.at = last.offset.next();
@@ -179,7 +180,7 @@ impl Scan {
     /// Like [`Scan::take_run`] for a raw scan within an uncompressed batch, but appends the frames of the records.
     /// Leaves the batch's last record to [`Scan::next_record`]. Returns the bytes that the others take in the batch.
     pub(super) fn expand_run(&mut self, to: Offset, frames: &mut Vec<u8>) -> usize {
-        debug_assert!(self.gate.is_raw, "aborted records would be returned");
+        debug_assert!(self.isolation.is_raw, "aborted records would be returned");
         let Some(current) = &mut self.current else { return 0 };
         if self.at != current.cursor.expected() || self.view.n_truncations() != self.n_truncations {
             return 0;
@@ -202,7 +203,7 @@ impl Scan {
             return None;
         }
         let frame = current.cursor.held_record(current.end)?;
-        self.gate.passes_at_a_glance(frame).then_some(frame.len() as u64)
+        self.isolation.passes_at_a_glance(frame).then_some(frame.len() as u64)
     }
 
     /// Does what any other record needs before it is returned. This isn't inlined, so that the caller's loop is short.
@@ -223,7 +224,7 @@ impl Scan {
         if !self.reads_before_any_truncation() || self.skip_tombstone() {
             return Ok(Step::Repeat);
         }
-        self.apply_rule()
+        self.apply_isolation()
     }
 
     /// The frame of the record that was returned last, which takes `n_bytes`.

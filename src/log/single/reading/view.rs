@@ -4,7 +4,7 @@
 //! it: the list of segments is replaced as a whole, and the offsets are atomic. The log of a cluster node has two
 //! views: consensus sees all records, and users see those that are committed ([`View::committed`]).
 //!
-//! The methods in this file ignore transactions and deletions. Those in `rule.rs` keep the rule for reading.
+//! The methods in this file ignore transactions and deletions. Those in `isolation.rs` take them into account.
 //!
 //! Invariant: `append_offset` is raised only after the list holds the segments of the new records, and `segments_start`
 //! before a segment leaves the list. So a reader that loads `append_offset` first and the list second finds every

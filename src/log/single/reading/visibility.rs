@@ -16,7 +16,7 @@ use crate::locks::Mutex;
 use crate::log::base::types::Offset;
 use crate::log::single::transactions::{Fate, Outcomes};
 
-/// The state that the rule for reading needs. Readers never lock it, unless they meet an undecided record.
+/// The state that isolation needs. Readers never lock it, unless they meet an undecided record.
 #[derive(Debug)]
 pub(in crate::log) struct Visibility {
     /// Locked only to compute the other fields, never while the disk is used.

@@ -20,7 +20,7 @@ use crate::log::base::system::fs::ReadMode;
 use crate::log::base::types::Offset;
 use crate::log::segment::dropped_elsewhere::DroppedElsewhere;
 use crate::log::segment::open_files::OpenFiles;
-use crate::log::single::reading::rule::Ruling;
+use crate::log::single::reading::isolation::ReadAction;
 use crate::log::single::reading::view::View;
 
 /// Smaller frames are read several at a time. This much is still in the CPU's cache when it is verified.
@@ -204,7 +204,7 @@ impl BatchRun {
         let is_current = self.view.n_truncations() == self.n_truncations;
         let is_shown = || {
             batch.transaction == 0
-                || matches!(self.view.rule_on(batch.offset, batch.transaction), Ok(Ruling::Show))
+                || matches!(self.view.read_action(batch.offset, batch.transaction), Ok(ReadAction::Show))
         };
         (is_next && is_current && is_shown()).then_some(stored)
     }

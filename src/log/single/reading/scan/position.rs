@@ -68,7 +68,7 @@ impl Scan {
             if self.at >= next {
                 return Ok(false);
             }
-            if !self.gate.is_raw && self.at < self.view.first_readable() {
+            if !self.isolation.is_raw && self.at < self.view.first_readable() {
                 self.view.check_start(self.at)?;
             }
             if self.at < self.view.first_local() {
@@ -87,7 +87,7 @@ impl Scan {
     /// Opens the segment that holds `self.at`. Returns `false` if it has just been truncated.
     fn open_segment(&mut self, next: Offset) -> Result<bool, LogError> {
         self.current = None;
-        self.gate.reset();
+        self.isolation.reset();
         let segments = self.view.segments();
         self.check_log(&segments)?;
         let Some(segment) = segments.holding(self.at) else {

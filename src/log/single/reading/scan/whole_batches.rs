@@ -6,7 +6,7 @@ use super::Scan;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::base::types::{LogError, Offset};
-use crate::log::single::reading::gate::Step;
+use super::isolation_state::Step;
 
 /// What [`Scan::next_item`] returns.
 pub(crate) enum ScanItem<'a> {
@@ -42,7 +42,7 @@ impl Scan {
                 Err(error) => return Some(Err(error)),
             }
         };
-        // All records of a batch belong to one transaction, so the rule has now decided about all of them.
+        // All records of a batch belong to one transaction, so the decision holds for all of them.
         if held.is_none()
             && let Some(current) = &mut self.current
             && let Some(batch) = current.whole_batch(self.at)

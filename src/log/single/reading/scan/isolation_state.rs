@@ -1,11 +1,11 @@
-//! The state with which a scan keeps the rule for reading, without looking up the outcome of each record.
+//! The state with which a scan applies isolation without looking up the outcome of each record.
 
 use crate::log::base::format::frame::TransactionHint;
 use crate::log::base::types::Offset;
 
 /// What a scan remembers about transactions.
 #[derive(Debug)]
-pub(super) struct Gate {
+pub(super) struct IsolationState {
     /// Whether the scan returns aborted and undecided records, too.
     pub(super) is_raw: bool,
     /// The hint of the last transaction whose records may be returned. Only a frame with another one is looked at.
@@ -28,8 +28,8 @@ pub(super) enum Step {
     Pause,
 }
 
-impl Gate {
-    pub(super) const RAW: Gate = Gate {
+impl IsolationState {
+    pub(super) const RAW: IsolationState = IsolationState {
         is_raw: true,
         passed: TransactionHint::NONE,
         skipped_since_pause: 0,

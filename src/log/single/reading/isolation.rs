@@ -1,6 +1,7 @@
-//! The one rule for reading a log: begin after the deleted records, skip aborted ones, and stop at the stable offset.
+//! Isolation, like Kafka's `read_committed`: a reader begins after the deleted records, skips aborted ones, and stops
+//! at the stable offset.
 //!
-//! Everything that users read passes it. Recovery, copies, producer tables and lookups of timestamps read raw.
+//! It applies to all that users read. Recovery, copies, producer tables and lookups of timestamps read raw.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::log::single::transactions::{Fate, OUTCOMES_FILE, Outcomes};
 
 /// What a reader does with a record of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ruling {
+pub(super) enum ReadAction {
     Show,
     Skip,
     /// The record is undecided. The reader calls [`View::stop_at`], and looks at the stable offset again.
@@ -52,17 +53,17 @@ impl View {
     }
 
     /// Decides about the record at `offset`, which has been read already.
-    pub(super) fn rule_on(&self, offset: Offset, number: u64) -> Result<Ruling, LogError> {
+    pub(super) fn read_action(&self, offset: Offset, number: u64) -> Result<ReadAction, LogError> {
         let outcomes = self.outcomes();
         // The record has been removed since it was read, and its abort may have been dropped.
         if offset < outcomes.complete_from() {
             return Err(self.out_of_range(offset));
         }
         Ok(match outcomes.fate(number) {
-            Fate::Committed => Ruling::Show,
-            Fate::Aborted => Ruling::Skip,
-            Fate::Undecided if self.visibility().damage().is_some() => Ruling::Unknown,
-            Fate::Undecided => Ruling::Wait,
+            Fate::Committed => ReadAction::Show,
+            Fate::Aborted => ReadAction::Skip,
+            Fate::Undecided if self.visibility().damage().is_some() => ReadAction::Unknown,
+            Fate::Undecided => ReadAction::Wait,
         })
     }
 
@@ -71,7 +72,7 @@ impl View {
         self.visibility().stop_at(offset, number);
     }
 
-    /// The error for a record whose ruling is [`Ruling::Unknown`].
+    /// The error for a record whose action is [`ReadAction::Unknown`].
     pub(super) fn unknown_outcome(&self, record: &RecordRef<'_>) -> LogError {
         LogError::Corrupt(Corruption {
             segment: record.segment,
@@ -82,7 +83,7 @@ impl View {
         })
     }
 
-    /// Reads one record by the rule. One from the stable offset on counts as not yet written.
+    /// Reads one record with isolation. One from the stable offset on counts as not yet written.
     pub(in crate::log) fn read_stable(&self, offset: Offset) -> Result<Record, LogError> {
         loop {
             let stable = self.stable_offset();
@@ -113,11 +114,11 @@ impl View {
             return Err(LogError::Lost { offset });
         }
         let number = record.transaction();
-        match if number == 0 { Ruling::Show } else { self.rule_on(offset, number)? } {
-            Ruling::Show => Ok(Some(record.to_record())),
-            Ruling::Skip => Err(LogError::Aborted { offset }),
-            Ruling::Unknown => Err(self.unknown_outcome(record)),
-            Ruling::Wait => {
+        match if number == 0 { ReadAction::Show } else { self.read_action(offset, number)? } {
+            ReadAction::Show => Ok(Some(record.to_record())),
+            ReadAction::Skip => Err(LogError::Aborted { offset }),
+            ReadAction::Unknown => Err(self.unknown_outcome(record)),
+            ReadAction::Wait => {
                 self.stop_at(offset, number);
                 Ok(None)
             }

@@ -1,4 +1,4 @@
-//! Applies the rule for reading to the next record of a scan, before the scan lends it out.
+//! Applies isolation to the next record of a scan, before the scan lends it out.
 
 use std::sync::Arc;
 
@@ -7,64 +7,64 @@ use crate::log::base::format::frame::{self, TransactionHint};
 use crate::log::base::format::stored_batch::StoredBatch;
 use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::frames::frame_error::FrameError;
-use crate::log::single::reading::gate::{Gate, Step};
-use crate::log::single::reading::rule::Ruling;
+use super::isolation_state::{IsolationState, Step};
+use crate::log::single::reading::isolation::ReadAction;
 use crate::log::single::reading::view::View;
 
 impl Scan {
-    /// A scan that keeps the rule for reading. `from` may be at most the log's end.
+    /// A scan with isolation. `from` may be at most the log's end.
     pub(in crate::log) fn stable(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
         view.check_start(from)?;
-        Ok(Scan { gate: Gate { is_raw: false, ..Gate::RAW }, ..Scan::new(view, from)? })
+        Ok(Scan { isolation: IsolationState { is_raw: false, ..IsolationState::RAW }, ..Scan::new(view, from)? })
     }
 
     /// Bounds the work of [`Scan::next_record`]: each time that the scan has skipped `n_bytes` of aborted frames, it
     /// returns `None` once. [`Scan::position`] has moved on then.
     pub(crate) const fn limit_skipping(&mut self, n_bytes: u64) {
-        self.gate.skipped_since_pause = 0;
-        self.gate.max_skipped_bytes = n_bytes;
+        self.isolation.skipped_since_pause = 0;
+        self.isolation.max_skipped_bytes = n_bytes;
     }
 
     /// The bytes of the aborted frames that this scan has skipped.
     pub(crate) const fn skipped_bytes(&self) -> u64 {
-        self.gate.skipped_bytes
+        self.isolation.skipped_bytes
     }
 
     /// The end of the records that this scan may return by now.
     pub(super) fn visible_end(&self) -> Offset {
-        if self.gate.is_raw { self.view.append_offset() } else { self.view.stable_offset() }
+        if self.isolation.is_raw { self.view.append_offset() } else { self.view.stable_offset() }
     }
 
     /// Decides about the next record, and steps over it if it is aborted.
-    pub(super) fn apply_rule(&mut self) -> Result<Step, LogError> {
-        let Scan { view, at, gate, current: Some(current), .. } = self else {
+    pub(super) fn apply_isolation(&mut self) -> Result<Step, LogError> {
+        let Scan { view, at, isolation, current: Some(current), .. } = self else {
             return Ok(Step::Lend);
         };
         let hint = current.hint();
         if hint == TransactionHint::NONE {
             return Ok(Step::Lend);
         }
-        if gate.is_raw {
-            return Ok(gate.pass(hint));
+        if isolation.is_raw {
+            return Ok(isolation.pass(hint));
         }
         let number = current.next_number().map_err(|error| current.failure(view, error, *at))?;
         if number == 0 {
             return Ok(Step::Lend);
         }
-        match view.rule_on(*at, number)? {
-            Ruling::Show => Ok(gate.pass(hint)),
-            Ruling::Skip => {
+        match view.read_action(*at, number)? {
+            ReadAction::Show => Ok(isolation.pass(hint)),
+            ReadAction::Skip => {
                 if let Some(batch) = current.whole_batch(*at) {
                     current.cursor.advance_in_batch(batch.end());
                     *at = batch.end();
-                    return Ok(gate.count_skipped(batch.summary.plain_bytes as u64));
+                    return Ok(isolation.count_skipped(batch.summary.plain_bytes as u64));
                 }
                 let skipped = current.cursor.next(current.end).map(|record| record.frame_bytes);
                 let n_bytes = skipped.map_err(|error| current.failure(view, error, *at))?;
                 *at = at.next();
-                Ok(gate.count_skipped(n_bytes))
+                Ok(isolation.count_skipped(n_bytes))
             }
-            Ruling::Wait => {
+            ReadAction::Wait => {
                 // A damaged number must be reported, not waited for.
                 let checked = current.cursor.peek(current.end).map(drop);
                 checked.map_err(|error| current.failure(view, error, *at))?;
@@ -72,9 +72,9 @@ impl Scan {
                 current.until = *at;
                 Ok(Step::Repeat)
             }
-            Ruling::Unknown => {
+            ReadAction::Unknown => {
                 let error = current.cursor.peek(current.end).map(|it| view.unknown_outcome(&it));
-                gate.unknown = error.is_ok().then_some(*at);
+                isolation.unknown = error.is_ok().then_some(*at);
                 Err(error.unwrap_or_else(|error| current.failure(view, error, *at)))
             }
         }
@@ -82,7 +82,7 @@ impl Scan {
 
     /// Steps over the next record if only its outcome is unknown. The records beside it are intact.
     pub(super) fn skip_unknown(&mut self) -> bool {
-        let is_skipped = self.gate.unknown.take() == Some(self.at)
+        let is_skipped = self.isolation.unknown.take() == Some(self.at)
             && self
                 .current
                 .as_mut()
