@@ -19,6 +19,35 @@ enum Removal {
 }
 
 impl Log {
+    /// Removes the segments that lie wholly below `offset`, but never the active one, and returns the new lowest
+    /// offset. A scan that is reading a removed segment continues to the end of that segment. Appends continue
+    /// meanwhile. Works also while appends are rejected because the disk is full. It stops at the stable offset.
+    ///
+    /// # Errors
+    /// `OutOfRange` if `offset` is past the end, `Damaged`, `Closed`, or an I/O error. Segments that were removed
+    /// before the failure stay removed.
+    pub fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
+        let mut lock = self.removing.lock();
+        if offset > self.view.append_offset() {
+            return Err(self.view.out_of_range(offset));
+        }
+        self.forget_lost_start(offset)?;
+        // A node that lags may have trimmed beyond a transaction that is still open in its own catalog.
+        let limit = self.view.stable_offset().max(self.committed.first_local());
+        self.remove_below(offset.min(limit), &mut lock)?;
+        Ok(self.first_readable())
+    }
+
+    /// Seals the active segment and starts the next one, so that [`Log::truncate_before`] can remove it. Does nothing
+    /// if it is empty.
+    ///
+    /// # Errors
+    /// `Damaged`, `Closed`, or an I/O error, after which the log rejects appends.
+    pub fn seal(&self) -> Result<(), LogError> {
+        let mut writer = self.group_commit.writer();
+        if writer.is_active_empty() { Ok(()) } else { writer.roll() }
+    }
+
     /// Like [`Log::truncate_before`], but the next offset empties the log: the active segment is sealed, and removed.
     /// Returns the first offset that is still stored.
     pub(crate) fn trim(&self, offset: Offset) -> Result<Offset, LogError> {

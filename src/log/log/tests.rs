@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::log::base::format::record::{NewRecord, TYPE_LOST};
-use crate::log::{LogReader, SyncPolicy};
+use crate::log::{CommitPolicy, LogReader, SyncPolicy};
 
 fn small_segments() -> LogConfig {
     LogConfig { segment_bytes: 1024, ..LogConfig::default() }

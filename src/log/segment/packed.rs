@@ -1,15 +1,39 @@
-//! Reads single records of a segment whose store is a pack.
+//! A segment whose store is a pack, and how its single records are read.
 
 use std::sync::Arc;
 
-use super::Segment;
+use super::open_files::{FileSlot, OpenFiles};
+use super::{Lookup, Segment, SegmentExtent};
 use crate::log::base::format::record::RecordRef;
+use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{Corruption, LogError, Offset, Position};
 use crate::log::frames::frame_cursor::FrameCursor;
 use crate::log::segment::pack::cursor::{Found, PackCursor};
 use crate::log::segment::pack::{DamagedBlocks, Pack};
 
 impl Segment {
+    pub(in crate::log) fn packed(dir: Arc<LogDir>, pack: &Pack) -> Self {
+        let head = pack.head;
+        let extent = SegmentExtent { n_records: head.end.since(head.base), end: pack.len };
+        Segment { pack: Some(head.into()), ..Segment::sealed(head.base, dir, Lookup::Read, extent) }
+    }
+
+    /// A pack that has no file in `dir`, and so stays open.
+    pub(in crate::log) fn detached(dir: Arc<LogDir>, pack: Pack) -> Self {
+        let segment = Segment::packed(dir, &pack);
+        Segment { files: FileSlot::keeping(Arc::new(OpenFiles::of_pack(pack))), ..segment }
+    }
+
+    /// Whether it is a compressed pack.
+    pub(in crate::log) fn is_compressed(&self) -> bool {
+        self.pack.as_ref().is_some_and(|head| head.is_compressed)
+    }
+
+    /// See [`PackHead::compacted_to`](crate::log::base::format::pack::PackHead::compacted_to); 0 for a plain segment.
+    pub(in crate::log) fn compacted_to(&self) -> Offset {
+        self.pack.as_ref().map_or(Offset(0), |head| head.compacted_to)
+    }
+
     /// A cursor in the segment's pack, and the frame cursor that it moves.
     pub(in crate::log) fn pack_cursor(&self, pack: &Arc<Pack>) -> (PackCursor, FrameCursor) {
         let (blocks, mut frames) = PackCursor::new(pack);

@@ -39,6 +39,11 @@ impl Segment {
         Ok(self.locate(files, offset)?.end_of_earlier)
     }
 
+    /// Whether the index file has an entry for each record, as far as opening the log could tell.
+    pub(in crate::log) fn relies_on_index(&self) -> bool {
+        !matches!(self.lookup, Lookup::Sparse(_))
+    }
+
     fn locate(&self, files: &OpenFiles, offset: Offset) -> Result<Located, LogError> {
         let extent = self.extent();
         let mut cursor = self.cursor_before(files, offset, extent)?;

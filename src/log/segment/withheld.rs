@@ -1,8 +1,26 @@
-//! The store that readers get for a withheld segment. They treat it like any other store that has lost its records.
+//! A withheld segment, and its empty store. Readers treat that like any other store that has lost its records.
 
 use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::sync::Arc;
 
+use super::{Lookup, Segment, SegmentExtent};
+use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{Access, Mapping, StorageFile};
+use crate::log::base::types::Offset;
+
+impl Segment {
+    /// Stands for offsets that a node's log has, but whose store is missing or may be another log's. Each of its
+    /// records is damaged, it has no size, and no file is read for it.
+    pub(in crate::log) fn withheld(dir: Arc<LogDir>, offsets: Range<Offset>) -> Self {
+        let extent = SegmentExtent { n_records: offsets.end.since(offsets.start), end: 0 };
+        Segment::sealed(offsets.start, dir, Lookup::Withheld, extent)
+    }
+
+    pub(in crate::log) const fn is_withheld(&self) -> bool {
+        matches!(self.lookup, Lookup::Withheld)
+    }
+}
 
 #[derive(Debug)]
 pub(super) struct EmptyStore;
