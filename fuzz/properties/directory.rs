@@ -20,7 +20,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::fuzzing::{is_in_order, put_frame, vouched_by};
+use crate::log::fuzzing::frame::{is_in_order, put_frame, vouched_by};
 use crate::log::{NewRecord, Offset, TYPE_LOST};
 
 /// The most bytes that zeros may fill a file up to.

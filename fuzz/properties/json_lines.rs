@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use crate::log::Offset;
-use crate::log::fuzzing::lend;
+use crate::log::fuzzing::frame::lend;
 use crate::records::{NewRecord, TopicRecord};
 use crate::text::decode::InputFormat;
 use crate::text::json_record;

@@ -126,7 +126,7 @@ fn check_stored(compressed: &StorableRecords, records: &[NewRecord]) {
     assert_eq!(compressed.content(), Content::of(records.iter().map(NewRecord::borrowed)));
     let options = BatchOptions { max_bytes: usize::MAX, ..BatchOptions::default() };
     let mut writer = BatchWriter::new(options, 0);
-    crate::log::fuzzing_stored_batch::with_frame(compressed, |stored| writer.push_stored(stored))
+    crate::log::fuzzing::stored_batch::with_frame(compressed, |stored| writer.push_stored(stored))
         .expect("there is no limit");
     let fetched = Bytes::from(writer.finish().bytes);
     assert!(RecordBatch::check(&fetched).is_ok_and(|it| !it.is_transactional));

@@ -32,15 +32,15 @@ mod playback;
 mod schemas;
 mod template;
 
-pub use crate::log::fuzzing::frame;
+pub use crate::log::fuzzing::frame::frame;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
-pub use crate::log::fuzzing_bucket::bucket;
-pub use crate::log::fuzzing_catalog::catalog;
-pub use crate::log::fuzzing_journal::journal;
-pub use crate::log::fuzzing_outcomes::outcomes;
-pub use crate::log::fuzzing_pack::pack;
-pub use crate::log::fuzzing_restore::restore;
-pub use crate::log::fuzzing_stored_batch::stored_batch;
+pub use crate::log::fuzzing::bucket::bucket;
+pub use crate::log::fuzzing::catalog::catalog;
+pub use crate::log::fuzzing::journal::journal;
+pub use crate::log::fuzzing::outcomes::outcomes;
+pub use crate::log::fuzzing::pack::pack;
+pub use crate::log::fuzzing::restore::restore;
+pub use crate::log::fuzzing::stored_batch::stored_batch;
 #[cfg(feature = "program")]
 pub use crate::server::fuzzing_grpc::{grpc_message, grpc_timeout};
 #[cfg(feature = "program")]

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use super::directory::{Directory, Files, directory};
-use crate::log::fuzzing::checksummed_beginning;
+use crate::log::fuzzing::frame::checksummed_beginning;
 use crate::log::{
     Append, Consent, CorruptReason, FindingKind, Log, LogConfig, LogError, LogReader, NewRecord,
     Offset, Plan, Record, RepairStep, Repaired, Report, SyncPolicy, dump_index, plan_repair,

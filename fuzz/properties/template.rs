@@ -1,6 +1,6 @@
 //! Templates of `read --format`: each prints or is refused, and any text can be printed by one.
 
-use crate::log::fuzzing::{headers, lend};
+use crate::log::fuzzing::frame::{headers, lend};
 use crate::log::{NewRecord, Offset};
 use crate::text::format::RecordFormat;
 use crate::text::template::Template;

@@ -11,7 +11,7 @@ use crate::log::copies::bucket::{
     BucketCopy, Committed, Increment, Key, Manifest, ManifestLog, Root, StoredIncrement,
     StoredPack, Unpacked,
 };
-use crate::log::fuzzing_catalog::as_item;
+use crate::log::fuzzing::catalog::as_item;
 use crate::log::single::transactions::{Numbers, Outcomes};
 use crate::log::{Catalog, Frames, LogError, LogId, LogName, LogSettings, ObjectId, Offset};
 

@@ -13,13 +13,13 @@ use crate::log::producers::file::SavedTable;
 use crate::log::{Catalog, LogName};
 
 /// A catalog with the log `orders`, cursors, groups and a tail.
-const WITH_TAIL: &[u8] = include_bytes!("../seeds/catalog/with-tail");
+const WITH_TAIL: &[u8] = include_bytes!("../../seeds/catalog/with-tail");
 
 /// A catalog whose tail creates, configures and deletes logs.
-const WITH_TAIL_OF_LOGS: &[u8] = include_bytes!("../seeds/catalog/with-tail-of-logs");
+const WITH_TAIL_OF_LOGS: &[u8] = include_bytes!("../../seeds/catalog/with-tail-of-logs");
 
 /// A catalog with transactional ids, and with a tail that ends one transaction and begins another.
-const WITH_TRANSACTIONS: &[u8] = include_bytes!("../seeds/catalog/with-transactions");
+const WITH_TRANSACTIONS: &[u8] = include_bytes!("../../seeds/catalog/with-transactions");
 
 /// Takes `bytes` as a round, as a group, as a whole file of each kind, and as the message in one with a valid checksum.
 /// The last two are also appended to catalogs.
@@ -40,7 +40,7 @@ pub fn catalog(bytes: &[u8]) {
 }
 
 /// An item with this message and a valid checksum, which the fuzzer would hardly guess.
-pub(super) fn as_item(message: &[u8]) -> Vec<u8> {
+pub(in crate::log) fn as_item(message: &[u8]) -> Vec<u8> {
     let mut item = [&(message.len() as u32).to_be_bytes(), message].concat();
     item.resize(item.len().next_multiple_of(4), 0);
     item.extend_from_slice(&checksum::of(&item).to_le_bytes());

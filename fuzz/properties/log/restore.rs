@@ -8,8 +8,8 @@ use std::fs;
 use std::mem;
 use std::path::Path;
 
-use super::fuzzing::sealed;
-use super::fuzzing_journal::pieces;
+use super::frame::sealed;
+use super::journal::pieces;
 use crate::log::base::format::frame;
 use crate::log::base::format::message::MessageReader;
 use crate::log::base::format::pack::split_frame;
@@ -21,7 +21,7 @@ use crate::log::segment::pack::writer::PackLayout;
 use crate::log::{Log, LogConfig, LogId, Offset, SyncPolicy};
 
 /// A catalog with the log `orders`, cursors and groups.
-const CATALOG: &[u8] = include_bytes!("../seeds/catalog/with-tail");
+const CATALOG: &[u8] = include_bytes!("../../seeds/catalog/with-tail");
 
 const MAX_RECORD_BYTES: u64 = 100;
 

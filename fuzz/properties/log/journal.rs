@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::fuzzing_catalog::as_item;
+use super::catalog::as_item;
 use crate::log::base::raft::{ControlLog, Journal, Keep, RaftDir};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::OsFileSystem;

@@ -3,7 +3,7 @@
 //! The library compiles this file as a module of its log, since the codec is private to that.
 
 use crate::log::base::types::Offset;
-use crate::log::fuzzing_catalog::as_item;
+use crate::log::fuzzing::catalog::as_item;
 use crate::log::single::transactions::Outcomes;
 
 /// Takes `bytes` as a whole file, and as the message in one with a valid checksum.

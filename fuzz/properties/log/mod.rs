@@ -1,0 +1,11 @@
+//! The properties that call what is private to the log. The library compiles them as its module `log::fuzzing`.
+
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+pub(crate) mod bucket;
+pub(crate) mod catalog;
+pub(crate) mod frame;
+pub(crate) mod journal;
+pub(crate) mod outcomes;
+pub(crate) mod pack;
+pub(crate) mod restore;
+pub(crate) mod stored_batch;
