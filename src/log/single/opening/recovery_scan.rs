@@ -158,6 +158,7 @@ impl RecoveryScan {
                 }
                 Err(FrameError::Io(error)) => return Err(error),
                 Err(FrameError::Corrupt(reason)) => {
+                    self.claim_up_to_next_segment(here)?;
                     if !self.is_damage(here)? {
                         break;
                     }
@@ -234,13 +235,18 @@ impl RecoveryScan {
         RecordPosition { offset, position: Position(self.end.max(self.cursor.position())) }
     }
 
-    /// Whether the unreadable record at `here` was durable, so that it's damage.
-    fn is_damage(&mut self, here: RecordPosition) -> io::Result<bool> {
+    /// If proglog has started a segment after the unreadable record at `here`, all records before that were durable.
+    fn claim_up_to_next_segment(&mut self, here: RecordPosition) -> io::Result<()> {
         if let Some(next_base) = self.next_base.filter(|next_base| here.offset < *next_base)
             && self.cursor.is_ours(self.end)?
         {
             self.claimed = self.claimed.max(next_base);
         }
+        Ok(())
+    }
+
+    /// Whether the unreadable record at `here` was durable, so that it's damage.
+    fn is_damage(&mut self, here: RecordPosition) -> io::Result<bool> {
         if here.offset < self.claimed {
             return Ok(true);
         }
