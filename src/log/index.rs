@@ -1,7 +1,20 @@
-//! The index of a segment: where in the store each record starts.
+//! The index: the file that says where in the store each record of a segment starts.
 //!
-//! The file holds entries of fixed width in offset order, without a header. See `docs/internals/format-segments.md`,
-//! "Index".
+//! It has an *entry* of 12 bytes for each record, and nothing else. An entry holds the record's *relative offset*,
+//! which counts from the segment's first record, and the position of its frame. All entries have the same size, so
+//! finding one takes no search: entry `n` is at byte `12 * n`.
+//!
+//! ```text
+//! byte 0                   12                  24
+//!      +-----+-------------+-----+-------------+- - - - - - - - -+
+//!      | 0   | position 0  | 1   | position 38 | reserved, zeros |
+//!      +-----+-------------+-----+-------------+- - - - - - - - -+
+//!       u32   u64, both big-endian
+//! ```
+//!
+//! [`Index::exact`] looks an entry up. The writer adds entries with [`MappedIndex::store`], after their frames are in
+//! the store. In the folder `index`, `entry.rs` has the bytes, `mapped.rs` the file as a memory mapping, `stream.rs`
+//! reads or rewrites a whole index, and `sparse.rs` stands in for a damaged one.
 //!
 //! Invariants
 //! - Entry `n` belongs to record `base_offset + n`.
@@ -10,6 +23,8 @@
 //! - Of the entries that are written together, the first one gets its relative offset last of all.
 //!   (In a new segment the second one does, since entry 0 is all zeros, like unused space.) So a
 //!   reader that counts entries from the start sees all of a batch or none of it.
+//!
+//! Read `segment.rs` next, which joins a store and its index.
 
 mod entry;
 mod mapped;
@@ -46,7 +61,7 @@ impl Index {
         file.map_or(Index::Absent, |file| Index::Read(Arc::clone(file)))
     }
 
-    /// Where record `relative` starts, if the index has an entry for it.
+    /// Where record `relative` starts, if the index has an entry for it. This is the lookup of a single read.
     pub(in crate::log) fn exact(&self, relative: u64) -> Option<Position> {
         let entry = match self {
             Index::Mapped(index) => index.load(relative)?,

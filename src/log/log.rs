@@ -1,4 +1,35 @@
-//! `Log`: the one writer of a directory, for appending, reading and truncating.
+//! The log: a directory of segments, in which each record has an *offset* that counts up.
+//!
+//! ```text
+//! 0.store  0.index     100.store  100.index     250.store  250.index
+//! sealed: 0 to 99      sealed: 100 to 249       active: from 250 on
+//! ```
+//!
+//! [`Log`] joins one `Writer`, which appends to the active segment, with a `View` of all segments, which readers use
+//! without a lock. A record takes this way to the disk, from [`Log::append`]:
+//!
+//! 1. `single/writing/group_commit.rs` lets the batches of concurrent callers share one write and one sync.
+//!    `group.rs` beside it checks each batch, and starts a new segment if the active one is full.
+//! 2. `single/writing/writer.rs` gives the record its offset, and *stages* it: `base/format/frame/encode.rs` encodes
+//!    its frame into a buffer. `single/writing/writer/write_path.rs` then takes the next three steps.
+//! 3. `store.rs` appends the buffer to the store, and syncs it if the log's policy says so.
+//! 4. `index/mapped.rs` adds the record's entry to the index.
+//! 5. `segment.rs` publishes the record, and the view's end moves past it. Only now does the append return.
+//!
+//! It comes back this way, from [`Log::read`]:
+//!
+//! 1. `single/reading/isolation.rs` hides it if it is deleted, or if its transaction hasn't committed.
+//! 2. `single/reading/view.rs` picks the segment that holds its offset.
+//! 3. `segment.rs` asks `index.rs` for its position, and reads the frame from the store.
+//! 4. `base/format/frame/decode.rs` verifies the checksum, and decodes the record.
+//!
+//! [`Log::scan`] finds its first record like that, and then reads the store in order (`single/reading/scan.rs`).
+//!
+//! Invariant: the order of an append is frame, sync, index entry, publication. So no reader sees a record before it is
+//! as durable as the policy promises.
+//!
+//! The log's other methods are in the folder `log`. Begin with `open.rs`, which recovers from a crash, and
+//! `removal.rs`, which removes old segments.
 
 mod committed_log;
 mod consensus;

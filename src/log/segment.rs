@@ -1,10 +1,38 @@
-//! A segment as readers see it: records from a base offset on, in a store with an index.
+//! A segment: a store and its index, which hold the records from a *base offset* on.
+//!
+//! A log is cut into segments so that old records can be removed as whole files. Only the newest segment is *active*,
+//! and takes appends. When it is full it is *sealed*, and the next one begins. Both files are named after the base
+//! offset. This is how [`Segment::with_record`] finds the record with offset 101:
+//!
+//! ```text
+//! 100.index   | 0: position 0 | 1: position 38 | 2: position 82 |     101 - 100 = entry 1
+//!                                    |                |
+//!                                    v                v
+//! 100.store   | record 100           | record 101     | record 102 |  one read, from 38 to 82
+//! ```
+//!
+//! [`Segment`] is the reading side, which any number of threads share. The writer appends to the store and the index,
+//! and then shows the new records to readers with [`Segment::publish`].
 //!
 //! Invariants
 //! - Readers see records `base..base + n_records`, whose frames end at `end`. The writer raises
 //!   both only once the records have the durability of the log's policy.
 //! - A record is found by its index entry. If that entry doesn't lead to the record, the store is
 //!   read from the nearest entry that does lead to its own: the store decides.
+//!
+//! Read `log.rs` next. The folder `segment` can wait:
+//!
+//! | file | job |
+//! | --- | --- |
+//! | `opening`, `open_files` | opens the files on demand, and bounds how many stay open |
+//! | `record_search` | finds a record without a usable entry, and the start of a scan |
+//! | `segment_list` | the segments of a log, in order |
+//! | `pack`, `packed`, `all_frames` | *packs*: sealed segments that were rewritten, to compress or compact them |
+//! | `batch_lookup` | *stored batches*: frames that hold a whole batch of a Kafka producer |
+//! | `sizes`, `record_summary` | sizes and times, for retention |
+//! | `own_store`, `lost_store`, `withheld` | stores that were removed or replaced from outside |
+//! | `known_position` | reads a frame for recovery and `verify` |
+//! | `dropped_elsewhere` | leaves closing a file to a thread that may wait for the disk |
 
 mod all_frames;
 mod batch_lookup;
@@ -153,18 +181,22 @@ impl Segment {
         self.n_records.store(visible.n_records, Ordering::Release);
     }
 
-    /// Calls `then` with a record that readers see.
+    /// Finds a record that readers see, checks its frame, and calls `then` with it.
     pub(in crate::log) fn with_record<T>(
         &self,
         offset: Offset,
         then: &impl Fn(&RecordRef<'_>) -> T,
     ) -> Result<T, LogError> {
+        // A server notices if the store of another log has taken the place of this one.
         if self.first_frame.get().is_some() {
             self.own_files(offset)?;
         }
+
         if let Some(result) = self.read_indexed(offset, then)? {
             return Ok(result);
         }
+
+        // One read wasn't enough: the record is in a pack or a stored batch, or is long, or something is damaged.
         let files = self.files()?;
         if let Some(pack) = &files.pack {
             return self.with_packed_record(pack, offset, then);
@@ -206,6 +238,7 @@ impl Segment {
         if n_bytes > MAX_DIRECT_BYTES || ends_batch {
             return Ok(None);
         }
+
         SCRATCH.with_borrow_mut(|buffer| {
             buffer.resize(buffer.len().max(n_bytes as usize), 0);
             let bytes = &mut buffer[..n_bytes as usize];
