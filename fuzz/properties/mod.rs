@@ -32,10 +32,10 @@ mod playback;
 mod schemas;
 mod template;
 
-pub use crate::log::fuzzing::frame::frame;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub use crate::log::fuzzing::bucket::bucket;
 pub use crate::log::fuzzing::catalog::catalog;
+pub use crate::log::fuzzing::frame::frame;
 pub use crate::log::fuzzing::journal::journal;
 pub use crate::log::fuzzing::outcomes::outcomes;
 pub use crate::log::fuzzing::pack::pack;

@@ -68,7 +68,11 @@ impl Store {
 
     /// Writes frames at the end, and returns the position of the first. Preallocates nothing beyond `max_bytes`.
     #[inline]
-    pub(in crate::log) fn append(&mut self, frames: &[u8], max_bytes: u64) -> Result<u64, LogError> {
+    pub(in crate::log) fn append(
+        &mut self,
+        frames: &[u8],
+        max_bytes: u64,
+    ) -> Result<u64, LogError> {
         let file = &*self.file.handle;
         let start = self.end;
         let n_bytes = frames.len() as u64;

@@ -371,7 +371,8 @@ impl FrameCursor {
         self.checksummed = true;
         let position = self.position;
         let slices = Slices::default();
-        let entered = EnteredBatch { batch, position, n_bytes, slices, record: None, uncompressed: None };
+        let entered =
+            EnteredBatch { batch, position, n_bytes, slices, record: None, uncompressed: None };
         self.batch = Some(Box::new(entered));
         Ok(NextFrame::Batch)
     }

@@ -12,8 +12,7 @@ fn new_file() -> (tempfile::TempDir, Arc<dyn StorageFile>) {
 
 /// The first entries of a segment whose frames have 30 bytes each.
 fn entries(n_entries: u32) -> Vec<EntryBytes> {
-    let entry =
-        |n| Entry { relative: RelativeOffset(n), position: Position(u64::from(n) * 30) };
+    let entry = |n| Entry { relative: RelativeOffset(n), position: Position(u64::from(n) * 30) };
     (0..n_entries).map(|n| entry(n).to_bytes()).collect()
 }
 

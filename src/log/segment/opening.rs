@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
-use super::withheld::EmptyStore;
 use super::open_files::OpenFiles;
 use super::pack::Pack;
+use super::withheld::EmptyStore;
 use super::{Lookup, Segment};
 use crate::log::base::system::fs::{Access, StorageFile};
 use crate::log::base::types::LogError;

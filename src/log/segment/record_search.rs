@@ -81,7 +81,8 @@ impl Segment {
             for at in self.known_positions(&files.index, relative - n_back).into_iter().flatten() {
                 if let Some(mut uncompressed) =
                     UncompressedBatch::read(&mut reader, at.position.0, extent.end)
-                    && (uncompressed.batch().offset..uncompressed.batch().end()).contains(&at.offset)
+                    && (uncompressed.batch().offset..uncompressed.batch().end())
+                        .contains(&at.offset)
                 {
                     // A cursor would read a whole block, where a single read needs only this section. If the section is
                     // damaged, the cursor reports that.

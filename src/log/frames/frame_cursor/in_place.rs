@@ -46,7 +46,8 @@ impl FrameCursor {
         if self.current_batch().is_some() {
             return Ok(false);
         }
-        let Some(uncompressed) = UncompressedBatch::try_read(&mut self.reader, self.position, end)? else {
+        let Some(uncompressed) = UncompressedBatch::try_read(&mut self.reader, self.position, end)?
+        else {
             return Ok(false);
         };
         let batch = *uncompressed.batch();
@@ -84,7 +85,9 @@ impl FrameCursor {
     /// In an uncompressed batch, moves past the section with the next record. Returns `false` anywhere else.
     pub(in crate::log) fn skip_section(&mut self) -> bool {
         let uncompressed = self.current_batch().and_then(|entered| entered.uncompressed.as_ref());
-        let Some(next) = uncompressed.and_then(|uncompressed| uncompressed.end_of_section(self.expected)) else {
+        let Some(next) =
+            uncompressed.and_then(|uncompressed| uncompressed.end_of_section(self.expected))
+        else {
             return false;
         };
         self.advance_in_batch(next);
@@ -105,7 +108,9 @@ impl FrameCursor {
     pub(super) fn read_next_bytes(&mut self, end: u64) {
         if self.current_batch().is_none() && !self.enter_uncompressed_batch(end) {
             self.reader.holds_or_reads(self.position, end);
-        } else if let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) {
+        } else if let Some(uncompressed) =
+            self.batch.as_mut().and_then(|it| it.uncompressed.as_mut())
+        {
             let _ = uncompressed.load(&mut self.reader, self.expected);
         }
     }
@@ -113,7 +118,9 @@ impl FrameCursor {
     /// Makes sure that [`FrameCursor::stored_frame`] can return the current batch. Returns `false` if some of it is
     /// damaged or can't be read.
     pub(in crate::log) fn load_whole_batch(&mut self, end: u64) -> bool {
-        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else { return true };
+        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else {
+            return true;
+        };
         uncompressed.forget_buffer();
         let read = self.reader.read_frame(uncompressed.position, end, uncompressed.batch().offset);
         let stored =
@@ -135,7 +142,9 @@ impl FrameCursor {
     /// record. Returns the bytes that they take in the batch.
     pub(in crate::log) fn expand_run(&mut self, until: Offset, frames: &mut Vec<u8>) -> usize {
         let from = self.expected;
-        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else { return 0 };
+        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else {
+            return 0;
+        };
         let Some(start) = uncompressed.start_of_run(from) else { return 0 };
         let last = Offset(uncompressed.batch().end().0 - 1);
         let end = uncompressed.expand_run(&self.reader, until.min(last), frames);

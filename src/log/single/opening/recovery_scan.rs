@@ -96,7 +96,8 @@ impl RecoveryScan {
         // Only the newest segment may be both large and unclean, so only its frames are kept in
         // memory.
         let is_newest = report.files.next_base.is_none();
-        let lengths = if is_newest { FrameLengths::new(start) } else { FrameLengths::unknown(start) };
+        let lengths =
+            if is_newest { FrameLengths::new(start) } else { FrameLengths::unknown(start) };
         let mut sparse = SparseIndex::default();
         if start.position.0 > 0 {
             sparse.keep(Entry { relative: RelativeOffset(0), position: Position(0) });

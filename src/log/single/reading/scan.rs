@@ -1,18 +1,18 @@
 //! A scan: records in order, borrowed from a read buffer.
 
 mod batch_run;
-mod position;
 mod isolation;
 mod isolation_state;
+mod position;
 mod whole_batches;
 
 use std::ops::Range;
 use std::sync::Arc;
 
 pub(crate) use self::batch_run::{BatchInBuffer, BatchRun, RunEnd};
+use self::isolation_state::{IsolationState, Step};
 pub(crate) use self::whole_batches::ScanItem;
 use super::fingerprint::Fingerprint;
-use self::isolation_state::{IsolationState, Step};
 use super::isolation::ReadAction;
 use super::view::View;
 use crate::log::base::format::record::RecordRef;

@@ -27,7 +27,8 @@ impl SegmentSize {
         let is_compacted = compacted_segments(&segments);
         Vec::from_iter(segments.iter().map(|segment| SegmentSize {
             offsets: segment.base..segment.next(),
-            count: segment.counted_bytes() + if segment.pack.is_some() { 0 } else { segment.index_bytes() },
+            count: segment.counted_bytes()
+                + if segment.pack.is_some() { 0 } else { segment.index_bytes() },
             frame_bytes: segment.frame_bytes(),
             is_compressed: segment.is_compressed(),
             is_compacted: is_compacted(segment),
@@ -75,8 +76,10 @@ fn compacted_segments(segments: &SegmentList) -> impl Fn(&Segment) -> bool + use
                 && !head.has_marker_below(head.end)
         })
     };
-    let clean_bytes: u64 = segments.iter().filter(|it| is_clean(it)).map(|it| it.counted_bytes()).sum();
-    let newest_bytes: u64 = segments.iter().filter(|it| is_newest(it)).map(|it| it.counted_bytes()).sum();
+    let clean_bytes: u64 =
+        segments.iter().filter(|it| is_clean(it)).map(|it| it.counted_bytes()).sum();
+    let newest_bytes: u64 =
+        segments.iter().filter(|it| is_newest(it)).map(|it| it.counted_bytes()).sum();
     move |it: &Segment| if newest_bytes > clean_bytes { is_newest(it) } else { is_clean(it) }
 }
 

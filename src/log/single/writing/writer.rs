@@ -267,7 +267,12 @@ impl Writer {
     fn add_stored(&mut self, batch: StoredBatch, compressed: &[u8], sections: Sections<'_>) {
         let stamped = StoredBatch { unsynced: self.n_unsynced(), ..batch };
         let frame = stamped.encode(compressed, sections);
-        self.buffer.add_stored(self.active.base, self.store.end(), batch.offset..batch.end(), &frame);
+        self.buffer.add_stored(
+            self.active.base,
+            self.store.end(),
+            batch.offset..batch.end(),
+            &frame,
+        );
         self.next = batch.end();
         self.last_timestamp_us = batch.last_timestamp_us();
     }

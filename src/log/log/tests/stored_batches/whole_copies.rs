@@ -90,7 +90,8 @@ fn a_copy_has_the_same_records_and_tags_and_counts_no_more_than_its_source() {
         assert_eq!(offsets_of_batches(&whole(&copy.log, 0..1207)), [0, 400, 1000]);
         assert!(all_records(&copy.log) == all_records(&log));
         assert_eq!(verify(dir.path(), &|_| {}).unwrap().verdict(), Verdict::Sound);
-        let count = |log: &Log| log.view().segments().iter().map(|it| it.counted_bytes()).sum::<u64>();
+        let count =
+            |log: &Log| log.view().segments().iter().map(|it| it.counted_bytes()).sum::<u64>();
         assert!(count(&copy.log) <= count(&log));
         let first = whole(&log, 0..200);
         assert!(first.count.unwrap().abs_diff(first.bytes.len() as u64) < 200, "{:?}", first.count);

@@ -204,7 +204,10 @@ impl BatchRun {
         let is_current = self.view.n_truncations() == self.n_truncations;
         let is_shown = || {
             batch.transaction == 0
-                || matches!(self.view.read_action(batch.offset, batch.transaction), Ok(ReadAction::Show))
+                || matches!(
+                    self.view.read_action(batch.offset, batch.transaction),
+                    Ok(ReadAction::Show)
+                )
         };
         (is_next && is_current && is_shown()).then_some(stored)
     }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use super::isolation_state::{IsolationState, Step};
 use super::{Scan, ScanPosition};
 use crate::log::base::format::frame::{self, TransactionHint};
 use crate::log::base::format::stored_batch::StoredBatch;
 use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::frames::frame_error::FrameError;
-use super::isolation_state::{IsolationState, Step};
 use crate::log::single::reading::isolation::ReadAction;
 use crate::log::single::reading::view::View;
 
@@ -15,7 +15,10 @@ impl Scan {
     /// A scan with isolation. `from` may be at most the log's end.
     pub(in crate::log) fn stable(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
         view.check_start(from)?;
-        Ok(Scan { isolation: IsolationState { is_raw: false, ..IsolationState::RAW }, ..Scan::new(view, from)? })
+        Ok(Scan {
+            isolation: IsolationState { is_raw: false, ..IsolationState::RAW },
+            ..Scan::new(view, from)?
+        })
     }
 
     /// Bounds the work of [`Scan::next_record`]: each time that the scan has skipped `n_bytes` of aborted frames, it

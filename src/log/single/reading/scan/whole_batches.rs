@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use super::Scan;
+use super::isolation_state::Step;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::base::types::{LogError, Offset};
-use super::isolation_state::Step;
 
 /// What [`Scan::next_item`] returns.
 pub(crate) enum ScanItem<'a> {
