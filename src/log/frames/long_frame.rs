@@ -22,6 +22,7 @@ pub(in crate::log) fn prove(
     if is_unchecksummed(file, position, n_bytes, &block[..n_head])? {
         return Ok(());
     }
+
     let mut stored = [0; 4];
     let checksum_at = position + n_bytes - stored.len() as u64;
     let mut tag = [0; 1];
@@ -29,6 +30,7 @@ pub(in crate::log) fn prove(
     if tag != [frame::TAG_CRC] {
         return Err(CorruptReason::NoChecksum.into());
     }
+
     *n_hashed += n_bytes;
     read_full(file, &mut stored, checksum_at)?;
     let mut computed = 0;
@@ -43,6 +45,7 @@ pub(in crate::log) fn prove(
         computed = checksum::extend(computed, &block[..n_read]);
         at += n_read as u64;
     }
+
     let stored = u32::from_le_bytes(stored);
     if computed == stored {
         return Ok(());

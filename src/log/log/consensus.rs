@@ -51,6 +51,7 @@ impl Log {
         // After a failed `truncate_before` the list still begins with the segment that was being
         // removed. It must not become the newest one, since its files may be gone.
         self.remove_below(self.view.first_local(), &mut lock)?;
+
         let mut writer = self.group_commit.writer();
         if let Some(rejection) = writer.rejection() {
             return Err(rejection);
@@ -63,6 +64,7 @@ impl Log {
         if offset == next {
             return Ok(());
         }
+
         self.check_none_open()?;
         let committing = self.committing.lock();
         let committed =
@@ -76,6 +78,7 @@ impl Log {
             // A server has acknowledged the batch, and its frame can't be cut.
             return Err(LogError::Committed { offset, committed: batch.end() });
         }
+
         self.withdraw_bounds()?;
         self.dir.remove_producers()?;
         writer.truncate_after(offset, committing)

@@ -149,6 +149,7 @@ impl Log {
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());
         }
+
         let recovery = plan.recovery.clone();
         let resume = resume(&plan);
         let is_new = plan.kept.is_empty();
@@ -158,6 +159,7 @@ impl Log {
         if is_new || may_lose_lock {
             lock.cover(&dir)?;
         }
+
         let active = view.segments().last().cloned();
         let Some(active) = active else {
             // Every store is missing, so there's nothing to read.
@@ -178,6 +180,7 @@ impl Log {
             // The rest of the batch was truncated. The next append must not look like its continuation.
             writer.roll()?;
         }
+
         if let Some(outcomes) = outcomes {
             view.visibility().update(|sources| *sources = outcomes);
         }
@@ -218,6 +221,7 @@ fn recover_all(
         // The table is that of an earlier log.
         dir.remove_producers()?;
     }
+
     let n_segments = segments.len() as u64;
     let mut n_listed = 0;
     let examine = |(n_examined, files): (u64, SegmentFiles)| {
@@ -239,6 +243,7 @@ fn recover_all(
         report.limit_damage(&mut n_listed);
         Ok(report)
     };
+
     let examined: Result<Vec<_>, LogError> = (0..).zip(segments).map(examine).collect();
     let mut plan = recover::make_plan(dir, examined?);
     plan.check_bounds(dir, bounds.found);
@@ -249,6 +254,7 @@ fn recover_all(
     {
         plan.check_end(dir);
     }
+
     if plan.recovery.damage.is_empty() {
         recover::apply(dir, &mut plan)?;
         // A checkpoint that is being written may have synced the directory before recovery has changed it.

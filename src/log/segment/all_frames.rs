@@ -46,6 +46,7 @@ impl Segment {
         if let Some(pack) = &files.pack {
             return self.for_each_packed(pack, takes_whole, on_item);
         }
+
         let end = self.extent().end;
         let mut cursor = self.cursor_at(files, self.base)?;
         cursor.cached_as = None;
@@ -62,6 +63,7 @@ impl Segment {
                 cursor.advance_in_batch(batch.end());
                 continue;
             }
+
             let n_bytes = cursor.next(end).map_err(explain)?.frame_bytes;
             let bytes = cursor.last_frame(n_bytes);
             let record =
@@ -88,6 +90,7 @@ impl Segment {
                 Span::Block(block) => block,
                 Span::Damaged(damaged) => return Err(explain(damaged.reason).into()),
             };
+
             if block.header.kind == BlockKind::Lost {
                 on_item(Item::Lost(block.header.offsets.clone()))?;
             }
@@ -96,6 +99,7 @@ impl Segment {
                 at = block.end();
                 continue;
             }
+
             match block
                 .for_each(|it, frame| on_item(Item::Frame(it, frame)).map_err(BlockError::Caller))
             {

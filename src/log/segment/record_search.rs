@@ -89,6 +89,7 @@ impl Segment {
                     let _ = uncompressed.load(&mut reader, at.offset);
                     return Ok(FrameCursor::at_uncompressed_batch(reader, self.base, uncompressed));
                 }
+
                 match reader.frame_holding(at.position.0, extent.end, at.offset) {
                     Ok(frame) => {
                         let start = RecordPosition { offset: frame.offsets.start, ..at };
@@ -100,6 +101,7 @@ impl Segment {
                     Err(FrameError::Io(error)) => return Err(self.io(error)),
                 }
             }
+
             // Each step back is twice as long as the one before it, and the last one ends at the
             // first record.
             n_back = if n_back == relative { relative + 1 } else { (2 * n_back + 1).min(relative) };

@@ -107,6 +107,7 @@ impl Table {
         {
             self.n_misses += 1;
         }
+
         let entry = Entry {
             key: key.clone(),
             slices: slices.iter().cloned().collect(),
@@ -120,6 +121,7 @@ impl Table {
             // Shrinking looks at all slices, so it makes room for more than one entry.
             self.shrink_to(self.max_bytes - self.max_bytes / 16, now);
         }
+
         let entries = self.logs.entry(log.to_owned()).or_default();
         if entries.len() == MAX_ENTRIES_PER_LOG {
             self.n_bytes -= entries.remove(0).memory_bytes();

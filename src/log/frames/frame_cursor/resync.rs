@@ -77,6 +77,7 @@ impl FrameCursor {
             if position.0 <= self.position || position.0 >= end {
                 return Ok(None);
             }
+
             match self.reader.frame_holding(position.0, end, offset) {
                 Ok(frame) if frame.offsets.start > self.expected => {
                     return Ok(Some(RecordPosition { offset: frame.offsets.start, position }));
@@ -141,6 +142,7 @@ impl FrameCursor {
         // The frames that were read before the search don't count against its budget.
         self.reader.take_n_hashed();
         let mut budget = MIN_HASHED_BYTES + HASHED_BYTES_PER_BYTE * end.saturating_sub(from);
+
         let mut position = from;
         while let Some(candidate) = self.next_candidate(position, end)? {
             position = candidate + 1;
@@ -166,6 +168,7 @@ impl FrameCursor {
                 Err(FrameError::Corrupt(_)) => {}
                 Err(FrameError::Io(error)) => return Err(error),
             }
+
             let Some(left) = budget.checked_sub(self.reader.take_n_hashed()) else {
                 return Ok(SearchOutcome::Aborted);
             };

@@ -91,6 +91,7 @@ impl FrameCursor {
         if !self.checksummed || self.current_batch().is_some() {
             return Run::default();
         }
+
         let FrameCursor { base: segment, position: start, mut expected, .. } = *self;
         let (held, checked) = self.reader.held_and_checked(start);
         let held = &held[..end.saturating_sub(start).min(held.len() as u64) as usize];
@@ -98,6 +99,7 @@ impl FrameCursor {
         let mut position = start;
         let mut rest = held;
         let mut last_frame: &[u8] = &[];
+
         while expected < until
             && let Some(bytes) = first_frame(rest)
             && frame::has_value(bytes)
@@ -110,6 +112,7 @@ impl FrameCursor {
             if !is_usual || !take(&RecordRef { segment, position: Position(position), ..record }) {
                 break;
             }
+
             position += bytes.len() as u64;
             if is_checked {
                 checked_from = position;
@@ -118,6 +121,7 @@ impl FrameCursor {
             last_frame = bytes;
             rest = &rest[bytes.len()..];
         }
+
         checked.start = checked_from;
         let frames = &held[..held.len() - rest.len()];
         let run = Run { frames, last_frame, segment, position: Position(start), in_batch: None };

@@ -33,6 +33,7 @@ impl LogReader {
         if offsets.is_empty() {
             return None;
         }
+
         let is_compacted = entry.may_be_compacted() || self.pack_status().was_compacted();
         let mut deleted = DeletedRecords { offsets, ..DeletedRecords::default() };
         // The `clean_to` of the records before a segment, if there are any.

@@ -184,6 +184,7 @@ impl LogReader {
             examined = self.examine_all(has_writer, clean)?;
         }
         *clean = examined.iter().filter_map(CleanSegment::of).collect();
+
         let mut plan = recover::make_plan(&self.dir, examined);
         if bounds.is_some() && self.must_be_whole()? {
             plan.check_bounds(&self.dir, bounds);
@@ -191,6 +192,7 @@ impl LogReader {
         if !has_writer && plan.is_compacted() && self.must_be_whole()? {
             plan.check_end(&self.dir);
         }
+
         let recovery = plan.recovery.clone();
         let lost_end = plan.lost_end;
         let view = plan.into_view(&self.dir, || Lookup::Read);
@@ -202,6 +204,7 @@ impl LogReader {
             self.view.set_end_sure(false);
             self.view.truncate(next);
         }
+
         self.view.set_segments((*view.segments()).clone());
         self.view.set_append_offset(next);
         self.view.start_after_evicted()?;
@@ -235,6 +238,7 @@ impl LogReader {
                 examined.push(unchanged);
                 continue;
             }
+
             let other_writer =
                 if has_writer && is_newest { OtherWriter::Live } else { OtherWriter::None };
             match self.examine_or_pack(files, other_writer) {

@@ -87,6 +87,7 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
     if range.is_empty() {
         return Ok(true);
     }
+
     let mut scan = log.scan_raw(range.start)?;
     let mut finder = BatchFinder::default();
     let mut expected = range.start;
@@ -104,6 +105,7 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
             }
             Some(Err(error)) => return Err(error),
         };
+
         let offsets = item.offsets();
         if offsets.start != expected {
             table.lose_before(offsets.start);
@@ -111,6 +113,7 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
             is_whole = false;
         }
         expected = offsets.end;
+
         let ended = match item {
             ScanItem::Record(record) => finder.push(&record),
             ScanItem::Batch(stored) => ProducerBatch::of_stored(&stored.batch),
@@ -119,6 +122,7 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
             table.note_stored(batch);
         }
     }
+
     if expected < range.end {
         table.lose_before(range.end);
     }

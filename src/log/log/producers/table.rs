@@ -125,6 +125,7 @@ impl ProducerTable {
             }
             return Ok(Decision::Append);
         };
+
         match batches.into_iter().flatten().find(|stored| stored.stamp == *stamp) {
             Some(stored) if stored.content == content => {
                 Ok(Decision::Duplicate(stored.first_offset))

@@ -193,6 +193,7 @@ fn seek_in_loaded(
     if header.kind == BlockKind::Lost {
         return Ok(Found::Lost { until });
     }
+
     if header.kind == BlockKind::Batch {
         if frames.expected() < offset {
             // The frame is in memory, and was checked with its block.
@@ -200,6 +201,7 @@ fn seek_in_loaded(
         }
         return Ok(Found::Run { until, end });
     }
+
     if header.is_dense() {
         while frames.expected() < offset {
             let (skipped, _) = split_frame(frames.held())?;
@@ -207,6 +209,7 @@ fn seek_in_loaded(
         }
         return Ok(Found::Run { until, end });
     }
+
     while !frames.held().is_empty() {
         let (bytes, _) = split_frame(frames.held())?;
         // The block's checksum holds, and the cursor verifies the record's own when it reads it.

@@ -20,6 +20,7 @@ pub(in crate::log) fn rewrite(
     let head = PackHead { base: offsets.start, ..source.head };
     let mut writer = PackWriter::new(Arc::clone(file), head, PackLayout::default());
     writer.note_time(source.head.first_timestamp_us);
+
     source.walk(|span| {
         let end = span.end().offset;
         if let Span::Block(block) = &span
@@ -29,6 +30,7 @@ pub(in crate::log) fn rewrite(
         {
             return writer.put_batch(&stored);
         }
+
         if let Span::Block(block) = span
             && block.header.kind != BlockKind::Lost
         {
@@ -45,6 +47,7 @@ pub(in crate::log) fn rewrite(
         }
         writer.put_lost(writer.head.end..end)
     })?;
+
     writer.note_time(source.head.last_timestamp_us);
     writer.put_lost(writer.head.end..offsets.end)?;
     writer.finish().map(drop)

@@ -78,6 +78,7 @@ impl PackWriter {
             count: head.count.or(layout.has_counts.then_some(0)),
             ..head
         };
+
         PackWriter {
             file,
             head,

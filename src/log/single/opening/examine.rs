@@ -42,18 +42,22 @@ pub(in crate::log) fn examine(
     };
     let store_path = dir.store_path(report.base());
     let failed = |error| LogError::io("read", &store_path, error);
+
     if let Some(pack) = Pack::open(&files.store, report.base()).map_err(failed)? {
         if !examine_head(&mut report, &pack) {
             examine_blocks(&mut report, &pack, &store_path, &mut |_| {}).map_err(failed)?;
         }
         return Ok(report);
     }
+
     if examine_clean(&mut report, &files).map_err(failed)? {
         return Ok(report);
     }
     if other_writer == OtherWriter::Live && examine_live(&mut report, &files).map_err(failed)? {
         return Ok(report);
     }
+
+    // The index can't vouch for the end of the segment, so its frames are read.
     let start = walk_start(&report, &files).map_err(failed)?;
     let walk = RecoveryScan::new(dir, &report, &files, start).map_err(failed)?;
     let store_len = report.store_len;
@@ -79,22 +83,26 @@ pub(in crate::log) fn examine_fully(
     };
     let store_path = dir.store_path(report.base());
     let failed = |error| LogError::io("read", &store_path, error);
+
     if let Some(pack) = Pack::open(&files.store, report.base()).map_err(failed)? {
         examine_head(&mut report, &pack);
         examine_blocks(&mut report, &pack, &store_path, &mut |it| on_intact(Intact::Record(it)))
             .map_err(failed)?;
         return Ok(report);
     }
+
     let is_clean = examine_clean(&mut report, &files).map_err(failed)?;
     let is_live = !is_clean
         && other_writer == OtherWriter::Live
         && examine_live(&mut report, &files).map_err(failed)?;
+
     let start = RecordPosition { offset: report.base(), position: Position(0) };
     let mut walk = RecoveryScan::new(dir, &report, &files, start).map_err(failed)?;
     if is_live || is_clean {
         walk.expect(report.extent);
     }
     walk.run(&mut report, on_intact).map_err(failed)?;
+
     if let State::Unclean { .. } = report.state {
         match (is_clean, is_live) {
             (true, _) => report.state = State::Clean,
@@ -126,6 +134,7 @@ pub(in crate::log) fn examine_known(
 ) -> std::io::Result<SegmentReport> {
     let next_base = Some(base.plus(extent.n_records));
     let mut report = blank_report(SegmentFiles { next_base, ..SegmentFiles::whole(base) });
+
     if let Some(pack) = Pack::open(&store, base)? {
         examine_head(&mut report, &pack);
         let path = &dir.store_path(base);
@@ -140,6 +149,7 @@ pub(in crate::log) fn examine_known(
         }
         return Ok(report);
     }
+
     let end = extent.end.min(store.len()?);
     let start = RecordPosition { offset: base, position: Position(0) };
     let mut walk = RecoveryScan::new(dir, &report, &Files { store, index: None }, start)?;

@@ -59,6 +59,7 @@ pub(super) fn examine_checksums(
             }
             Span::Damaged(damaged) => Some(damaged),
         };
+
         if let Some(damaged) = damaged {
             let position = Position(damaged.start.position);
             let at = RecordPosition { offset: damaged.start.offset, position };
@@ -70,6 +71,7 @@ pub(super) fn examine_checksums(
         }
         Ok(())
     })?;
+
     if !damage.is_empty() {
         report.state = State::Damaged { sparse: SparseIndex::default(), damage };
     } else if !pack.has_intact_outline(&table)? {

@@ -195,12 +195,14 @@ pub(in crate::log) fn apply(dir: &LogDir, plan: &mut RecoveryPlan) -> Result<(),
             "cutting a torn tail that was never acknowledged"
         );
     }
+
     dir.remove_unfinished()?;
     remove_shadowed(dir, plan)?;
     for leftover in plan.leftovers.drain(..) {
         warn!(segment = leftover.base.0, "removing an empty segment that a crash left");
         dir.remove_segment(leftover)?;
     }
+
     let damage = &plan.recovery.damage;
     let is_damaged = |base| damage.iter().any(|corruption| corruption.segment == base);
     for segment in plan.kept.iter_mut().filter(|segment| !is_damaged(segment.base())) {
@@ -261,6 +263,7 @@ fn close_cleanly(
     let index_path = dir.index_path(segment.base());
     let Files { store, index } = files;
     let failed = |error| LogError::io("truncate the torn tail of", &store_path, error);
+
     // A killed tail truncation may have shortened the store without a sync. A second truncation before the first is
     // durable could leave zeros there, followed by synced records.
     if segment.store_len > segment.extent.end {
@@ -270,6 +273,7 @@ fn close_cleanly(
     // reserved.
     store.set_len(segment.extent.end).map_err(failed)?;
     store.sync_all().map_err(failed)?;
+
     let index = match index {
         Some(index) => index,
         None => {
@@ -280,6 +284,7 @@ fn close_cleanly(
     };
     write_entries(&store, &*index, segment, stale)
         .map_err(|error| LogError::io("rebuild", &index_path, error))?;
+
     segment.store_len = segment.extent.end;
     segment.index_len = segment.extent.n_records * ENTRY_BYTES;
     segment.files.has_index = true;
@@ -308,6 +313,7 @@ fn write_entries(
     let base = segment.base();
     let start = stale.start();
     let mut writer = EntryWriter::new(file, start.offset.since(base));
+
     match stale.entries(base) {
         Some(entries) => {
             // The last frames that were read may belong to a batch without an end.

@@ -102,6 +102,7 @@ impl RecoveryScan {
         if start.position.0 > 0 {
             sparse.keep(Entry { relative: RelativeOffset(0), position: Position(0) });
         }
+
         Ok(RecoveryScan {
             base,
             store_path: dir.store_path(base),
@@ -149,6 +150,7 @@ impl RecoveryScan {
             if self.take_uncompressed_batch(on_intact)? {
                 continue;
             }
+
             let here = self.here();
             match self.cursor.next(self.end) {
                 Ok(record) => {
@@ -163,6 +165,7 @@ impl RecoveryScan {
                     if !self.is_damage(here)? {
                         break;
                     }
+
                     let reason = match self.next_base {
                         Some(next) if here.offset < next && here.position.0 >= self.end => {
                             CorruptReason::Missing { next }
@@ -283,12 +286,14 @@ impl RecoveryScan {
         }
         let RecordPosition { offset, position } = end;
         report.last = self.intact.last;
+
         if !self.damage.is_empty() {
             let n_records = self.end_of_all().offset.since(self.base);
             report.extent = SegmentExtent { n_records, end: self.end };
             report.state = State::Damaged { sparse: self.intact.sparse, damage: self.damage };
             return Ok(());
         }
+
         report.extent = SegmentExtent { n_records: offset.since(self.base), end: position.0 };
         let has_tail = position.0 < self.end && !is_zeros(&*self.store, position.0, self.end)?;
         let torn_tail = has_tail.then(|| TornTail {

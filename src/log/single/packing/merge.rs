@@ -69,6 +69,7 @@ pub(in crate::log) fn write(
         ..PackHead::default()
     };
     let mut new = NewPack::create(dir, head, layout)?;
+
     for input in inputs {
         let old = input.pack.as_deref().copied().unwrap_or_default();
         new.note_time(old.first_timestamp_us);
@@ -88,6 +89,7 @@ pub(in crate::log) fn write(
         new.writer.extend_to(input.next());
         new.note_time(old.last_timestamp_us);
     }
+
     replacement::check_count(inputs, &new, 0)?;
     Ok(new)
 }

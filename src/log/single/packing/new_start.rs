@@ -23,6 +23,7 @@ pub(in crate::log) fn write(
         PackHead { base, written_us: now_us, compacted_to, count: old.count.and(Some(0)), ..old };
     let mut new = NewPack::create(dir, head, layout)?;
     new.writer.inherit(input.counted_bytes());
+
     input.for_each_frame(
         &*input.files()?,
         |batch| batch.offset >= start,
@@ -36,6 +37,7 @@ pub(in crate::log) fn write(
             written.map_err(|error| new.write_failed(error))
         },
     )?;
+
     new.writer.extend_to(input.next());
     new.note_time(old.last_timestamp_us);
     Ok(new)

@@ -256,6 +256,7 @@ impl<'a> PackPass<'a> {
         };
         let dirty = inputs.iter().map(|input| &input.segment).filter(|it| it.next() > start);
         self.progress.total_bytes += 2 * dirty.map(|segment| segment.frame_bytes()).sum::<u64>();
+
         let mut keys = KeyMap::new(limit.since(start), self.options.memory_bytes);
         if start < limit {
             let mut scan = Scan::uncached(self.view, start)?;
@@ -275,6 +276,7 @@ impl<'a> PackPass<'a> {
                 self.count(record.frame_bytes)?;
             }
         }
+
         debug_assert!(
             limit <= last.segment.next(),
             "a record would be removed for a successor that isn't synced"
@@ -374,6 +376,7 @@ impl<'a> PackPass<'a> {
         let trimmed_to = self.options.trimmed_to;
         let takes_whole =
             |batch: &StoredBatch| keeps_batches && batch.offset >= trimmed_to && batch.is_compact();
+
         segment.for_each_frame(&files, takes_whole, |item| {
             let written = match item {
                 Item::Lost(offsets) => new.writer.put_lost(offsets),
@@ -398,6 +401,7 @@ impl<'a> PackPass<'a> {
             written.map_err(|error| new.write_failed(error))?;
             if new.writer.needs_flush() { self.flush(new, output) } else { Ok(()) }
         })?;
+
         new.writer.extend_to(segment.next());
         Ok(n_removed)
     }

@@ -104,6 +104,7 @@ pub(super) fn groups(
 ) -> Vec<MergeGroup> {
     let first_pack = inputs.iter().find(|input| input.segment.pack.is_some());
     let first_pack = first_pack.map(|input| input.segment.base);
+
     let mut groups: Vec<MergeGroup> = Vec::new();
     let mut group_bytes = 0;
     for input in inputs {
@@ -119,6 +120,8 @@ pub(super) fn groups(
             }
         }
     }
+
+    // A segment that is alone in its group is rewritten only if that changes it.
     groups.retain(|group| {
         let [Input { segment, has_trimmed, compresses, .. }] = &group.inputs[..] else {
             return true;

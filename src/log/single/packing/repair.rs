@@ -119,6 +119,7 @@ impl SegmentRepair {
         new.source = FrameSource::Own;
         new.writer.flushes_itself = false;
         new.writer.extend_to(start);
+
         Ok(SegmentRepair {
             old,
             new,

@@ -128,6 +128,7 @@ impl Frames {
         if range.is_empty() {
             return Ok(frames);
         }
+
         // The numbers and the records have to come from the same file, so the scan stays in it.
         let pinned = scan.pin_segment()?.ok_or_else(|| scan.view.out_of_range(range.start))?;
         frames.starts_segment = pinned.offsets.start == range.start;
@@ -136,8 +137,10 @@ impl Frames {
         frames.purged_to =
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
         frames.segment = Some(pinned.offsets.start);
+
         let filled = frames.fill(scan, range.end.min(pinned.offsets.end), form, collector);
         scan.unpin();
+
         let index_bytes = frames.next.since(range.start).saturating_mul(ENTRY_BYTES);
         let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 11 / 10;
         frames.needs_compression =
@@ -146,6 +149,7 @@ impl Frames {
             let lost_end = scan.end_of_lost_block(frames.next);
             frames.lost_to = lost_end.unwrap_or_default().min(range.end);
         }
+
         match filled {
             // The next call reports the error.
             _ if frames.next > range.start => Ok(frames),

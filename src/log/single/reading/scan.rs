@@ -154,6 +154,7 @@ impl Scan {
         if self.at != current.cursor.expected() || self.view.n_truncations() != self.n_truncations {
             return Run::default();
         }
+
         if let Some(transaction) = current.cursor.transaction_in_place() {
             let is_shown = transaction == 0
                 || self.isolation.is_raw
@@ -166,6 +167,7 @@ impl Scan {
             self.at = next;
             return run;
         }
+
         let admits = |frame: &[u8]| self.isolation.passes_at_a_glance(frame);
         let run = current.cursor.take_run(current.until.min(to), current.end, admits, take);
         if let Some(last) = run.last() {
@@ -313,6 +315,7 @@ impl Scan {
         if self.skip_unknown() {
             return Ok(from..self.at);
         }
+
         let mut unseen = None;
         if let Some(mut current) = self.current.take() {
             if let Some(pack) = current.files.pack.as_ref().filter(|pack| from < pack.head.end) {
@@ -327,6 +330,7 @@ impl Scan {
             }
             unseen = (current.blocks.is_none() && current.has_grown()).then_some(current.until);
         }
+
         let next = self.visible_end();
         let segments = self.view.segments();
         let behind = || {

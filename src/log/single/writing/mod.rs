@@ -1,6 +1,6 @@
 //! Appending: from the batches of many threads to bytes on disk.
 //!
-//! `group_commit` decides which batches share a write and a sync, and `writer` does both.
+//! `group_commit` decides which batches share a write and a sync, and `writer` does both, with a `Store`.
 
 pub(in crate::log) mod background_sync;
 pub(in crate::log) mod batch;

@@ -93,6 +93,7 @@ impl<'a> ReceivedBatch<'a> {
         let mut first_timestamp_us = None;
         let mut last_timestamp_us = 0;
         let mut has_producers = false;
+
         let mut rest = frames;
         while let Some((bytes, after)) = split_frame(rest) {
             rest = after;
@@ -107,6 +108,7 @@ impl<'a> ReceivedBatch<'a> {
                     return Err(rejected(format!("record {offset} is in a stored batch")));
                 }
             };
+
             let is_named = is_one_batch && batch.raft_index != 0;
             if let Some((last, its_batch)) = last
                 && (offset != last.next() || (is_named && !its_batch.has_more))
@@ -127,6 +129,7 @@ impl<'a> ReceivedBatch<'a> {
             {
                 return Err(rejected(format!("record {offset} belongs to another entry")));
             }
+
             let begins_batch = last.is_none_or(|(_, its_batch)| !its_batch.has_more);
             has_producers |= match &received {
                 Received::Record(record) => begins_batch && record.producer().is_some(),
@@ -136,6 +139,7 @@ impl<'a> ReceivedBatch<'a> {
             first_offset.get_or_insert(offset);
             last = Some((offset.plus(received.n_records() - 1), batch));
         }
+
         let Some((first_offset, (_, last_batch))) = first_offset.zip(last) else {
             return Err(rejected("it holds no record".to_owned()));
         };
@@ -143,6 +147,7 @@ impl<'a> ReceivedBatch<'a> {
         if is_cut_short || !rest.is_empty() {
             return Err(rejected("its batch has no end".to_owned()));
         }
+
         Ok(ReceivedBatch {
             frames,
             entry,

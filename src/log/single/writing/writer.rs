@@ -214,6 +214,7 @@ impl Writer {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
+
         let first_offset = self.next;
         let keeps_batches_whole = self.role.keeps_batches_whole(&self.config);
         let now = unix_micros();
@@ -226,8 +227,10 @@ impl Writer {
         let Origin { producer, transaction, keeps_times } = origin;
         let mut stamp =
             Stamp { offset, term, unsynced, batch, producer, transaction, ..Stamp::default() };
+
         for record in records {
             let record = record.borrow();
+            // Timestamps never go back, so that a record can be found by its time.
             timestamp_us = record.timestamp_us.unwrap_or(now).max(timestamp_us);
             stamp.timestamp_us = Some(timestamp_us);
             if keeps_times {
@@ -235,14 +238,18 @@ impl Writer {
             }
             n_more -= 1;
             stamp.batch.has_more = keeps_batches_whole && n_more > 0;
+
             self.buffer.reserve(size.max_frame_bytes());
             self.buffer.add(self.active.base, self.store.end(), stamp.offset, |out| {
                 frame::encode_into(out, &record.stored_at(timestamp_us), &stamp)
             });
+
+            // Only the first record of a batch names its producer.
             stamp.offset = stamp.offset.next();
             stamp.producer = None;
             stamp.unsynced = stamp.unsynced.saturating_add(1);
         }
+
         self.next = stamp.offset;
         self.last_timestamp_us = timestamp_us;
         Ok(self.end_batch(first_offset, transaction))
@@ -316,6 +323,7 @@ impl Writer {
                     continue;
                 }
             };
+
             n_more -= 1;
             let own = record.batch();
             let EntryId { index: raft_index, term } =
@@ -335,6 +343,7 @@ impl Writer {
                 transaction: record.transaction(),
                 created_ms: None,
             };
+
             self.buffer.reserve(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
             self.buffer.add(self.active.base, self.store.end(), record.offset, |out| {
                 frame::encode_again(out, &record, &stamp)
@@ -342,6 +351,7 @@ impl Writer {
             self.next = self.next.next();
             self.last_timestamp_us = record.timestamp_us.unwrap_or(self.last_timestamp_us);
         }
+
         assert_eq!(
             n_more, 0,
             "records that were checked haven't been staged: this is a bug in proglog"

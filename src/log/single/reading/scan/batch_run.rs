@@ -73,6 +73,7 @@ impl Scan {
         if self.view.is_reopened || !(self.view.first_readable()..visible_end).contains(&self.at) {
             return None;
         }
+
         let segments = DroppedElsewhere::new(self.view.segments());
         let segment = segments.holding(self.at)?;
         let files = DroppedElsewhere::new(match mode {
@@ -82,6 +83,7 @@ impl Scan {
         if !segment.own_store().is_confirmed(&*files.store, mode, segment.extent().end) {
             return None;
         }
+
         let (positions, end) = match &files.pack {
             Some(pack) => (pack.position_of(self.at, mode)?..pack.blocks_end(), pack.head.end),
             None => {
@@ -91,6 +93,7 @@ impl Scan {
                 (start.0..extent.end, segment.base.plus(extent.n_records))
             }
         };
+
         let mut run = BatchRun {
             view: Arc::clone(&self.view),
             n_truncations: self.n_truncations,

@@ -50,10 +50,12 @@ impl Scan {
         if isolation.is_raw {
             return Ok(isolation.pass(hint));
         }
+
         let number = current.next_number().map_err(|error| current.failure(view, error, *at))?;
         if number == 0 {
             return Ok(Step::Lend);
         }
+
         match view.read_action(*at, number)? {
             ReadAction::Show => Ok(isolation.pass(hint)),
             ReadAction::Skip => {

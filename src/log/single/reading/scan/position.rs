@@ -88,6 +88,7 @@ impl Scan {
     fn open_segment(&mut self, next: Offset) -> Result<bool, LogError> {
         self.current = None;
         self.isolation.reset();
+
         let segments = self.view.segments();
         self.check_log(&segments)?;
         let Some(segment) = segments.holding(self.at) else {
@@ -98,6 +99,7 @@ impl Scan {
             Err(_) if self.at >= self.view.append_offset() => return Ok(false),
             files => files.map_err(|error| self.view.unless_removed(self.at, error))?,
         };
+
         if files.pack.as_ref().is_some_and(|pack| pack.head.end <= self.at) {
             return Err(self.view.replaced(self.at));
         }
@@ -105,6 +107,7 @@ impl Scan {
         if files.pack.as_ref().is_some_and(|pack| pack.head.has_gaps()) {
             self.view.check_gap(self.at)?;
         }
+
         let opened = ScanPosition::open(segment, files, self.at..next);
         let mut opened = opened.map_err(|error| self.view.unless_removed(self.at, error))?;
         if !self.uses_cache {
