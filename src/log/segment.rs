@@ -5,10 +5,10 @@
 //! offset. This is how [`Segment::with_record`] finds the record with offset 101:
 //!
 //! ```text
-//! 100.index   | 0: position 0 | 1: position 38 | 2: position 82 |     101 - 100 = entry 1
-//!                                    |                |
-//!                                    v                v
-//! 100.store   | record 100           | record 101     | record 102 |  one read, from 38 to 82
+//! 100.index  | 0: position 0 | 1: position 38 | 2: position 82 |   101 - 100 = entry 1
+//!                            |                |
+//!                            v                v
+//! 100.store  | record 100    | record 101     | record 102     |   one read, from 38 to 82
 //! ```
 //!
 //! [`Segment`] is the reading side, which any number of threads share. The writer appends to the store and the index,
@@ -72,8 +72,8 @@ use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Posit
 use crate::log::frames::frame_error::FrameError;
 use crate::log::index::SparseIndex;
 
-/// The longest frame that is read in one call where the index says it is. A longer one proves
-/// itself first, since a damaged index could ask for any amount of memory.
+/// The longest frame that is read in one call where the index says it is. A longer one has its checksum verified piece
+/// by piece first, since a damaged index could ask for any amount of memory.
 const MAX_DIRECT_BYTES: u64 = 1 << 20;
 
 thread_local! {
@@ -88,7 +88,8 @@ pub(in crate::log) struct Segment {
     /// The first offset that is read from this segment. It is above `base` only if an earlier
     /// segment holds the first offsets as well, which is damage.
     pub(in crate::log) first_visible: Offset,
-    /// The head, if the store was a pack when the segment was listed. Its extent then counts offsets, and the file.
+    /// The pack's head, if the store was a pack when the segment was listed. The extent then has the number of the
+    /// pack's offsets, and the length of its file.
     pub(in crate::log) pack: Option<Arc<PackHead>>,
     /// `segment/own_store.rs` explains these two. Only a server sets them.
     pub(in crate::log) first_frame: FirstFrameCell,
@@ -96,6 +97,7 @@ pub(in crate::log) struct Segment {
     dir: Arc<LogDir>,
     lookup: Lookup,
     files: Arc<FileSlot>,
+    /// These two are the [`SegmentExtent`] that readers see.
     n_records: AtomicU64,
     end: AtomicU64,
 }

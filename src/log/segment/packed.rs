@@ -29,7 +29,7 @@ impl Segment {
         self.pack.as_ref().is_some_and(|head| head.is_compressed)
     }
 
-    /// See [`PackHead::compacted_to`](crate::log::base::format::pack::PackHead::compacted_to); 0 for a plain segment.
+    /// The `compacted_to` of a pack's head; 0 for a plain segment.
     pub(in crate::log) fn compacted_to(&self) -> Offset {
         self.pack.as_ref().map_or(Offset(0), |head| head.compacted_to)
     }

@@ -244,8 +244,8 @@ impl Writer {
                 frame::encode_into(out, &record.stored_at(timestamp_us), &stamp)
             });
 
-            // Only the first record of a batch names its producer.
             stamp.offset = stamp.offset.next();
+            // Only the first record of a batch names its producer.
             stamp.producer = None;
             stamp.unsynced = stamp.unsynced.saturating_add(1);
         }
@@ -274,12 +274,8 @@ impl Writer {
     fn add_stored(&mut self, batch: StoredBatch, compressed: &[u8], sections: Sections<'_>) {
         let stamped = StoredBatch { unsynced: self.n_unsynced(), ..batch };
         let frame = stamped.encode(compressed, sections);
-        self.buffer.add_stored(
-            self.active.base,
-            self.store.end(),
-            batch.offset..batch.end(),
-            &frame,
-        );
+        let offsets = batch.offset..batch.end();
+        self.buffer.add_stored(self.active.base, self.store.end(), offsets, &frame);
         self.next = batch.end();
         self.last_timestamp_us = batch.last_timestamp_us();
     }
