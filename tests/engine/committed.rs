@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
 
 use proglog::log::member::{Boundary, Entry, EntryId, MemberLog, Payload};
 use proglog::log::{
@@ -11,8 +10,7 @@ use proglog::log::{
 
 use crate::disk::{Call, Disk};
 use crate::support::{LogDir, append, records, small_segments};
-
-const LONG: Duration = Duration::from_secs(20);
+use crate::waiting::PATIENCE;
 
 fn explicit(sync: SyncPolicy) -> LogConfig {
     LogConfig { sync, commit: CommitPolicy::Explicit, ..small_segments() }
@@ -55,7 +53,7 @@ fn a_commit_waits_for_no_sync() {
     let gate = disk.hold_others(Call::Sync);
     thread::scope(|scope| {
         let users = log.committed();
-        let waiting = scope.spawn(move || users.wait_for(Offset(0), LONG));
+        let waiting = scope.spawn(move || users.wait_for(Offset(0), PATIENCE));
         let syncing = scope.spawn(|| log.sync());
         let is_syncing = gate.wait_for(1);
         log.commit(Offset(1));

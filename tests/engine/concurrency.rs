@@ -8,12 +8,10 @@ use std::time::Duration;
 use proglog::log::{Log, LogConfig, LogReader, Offset, RecordRef, SyncPolicy};
 
 use crate::support::{LogDir, append, read_all, small_segments};
+use crate::waiting::PATIENCE;
 
 const N_THREADS: u64 = 8;
 const N_BATCHES: u64 = 60;
-
-/// How long to wait for a record. Generous, so that only one that never comes fails the test.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The content of a record: which one it is, and of which batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

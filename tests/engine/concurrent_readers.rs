@@ -16,9 +16,7 @@ use crate::support::{
     LogDir, append, assert_built, bases, build, build_and_kill, damage, intact_records,
     small_segments, verify,
 };
-
-/// How long to wait for a record. Generous, so that only one that never comes fails the test.
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::waiting::PATIENCE;
 
 #[test]
 fn readers_go_on_while_old_segments_are_removed() {

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
-use std::time::Duration;
 
 use proglog::log::fs::{
     Access, DirEntry, DirLock, FileId, FileSystem, LockKind, Mapping, OsFileSystem, StorageFile,
@@ -17,12 +16,10 @@ use proglog::log::{CommitPolicy, Consent, Log, LogConfig, LogError, LogReader, O
 use tempfile::TempDir;
 
 use crate::support::{LogDir, append, damage, records, small_segments};
+use crate::waiting::PATIENCE;
 
 const EIO: i32 = 5;
 const ESTALE: i32 = 116;
-
-/// How long to wait for a result. Generous, so that only a call that never returns fails the test.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A machine that has mounted the directory. It takes locks on directories on one of its own.
 #[derive(Clone, Debug)]

@@ -37,8 +37,8 @@
 //! Clusters
 //! - `member`: the log of a cluster node, from outside, with failures and crashes at every call
 //!
-//! Helpers: `support`; frames in `stored_record`; the file systems `disk`, with `disk_call`, `after_power_cut` and
-//! `gate`, and `memory`.
+//! Helpers: `support` and `waiting`; frames in `stored_record`; the file systems `disk`, with `disk_call`,
+//! `after_power_cut` and `gate`, and `memory`.
 //!
 //! The sanitizers build this suite without the feature `program`.
 
@@ -82,3 +82,6 @@ mod saved_producers;
 mod stored_record;
 mod support;
 mod tail_truncation;
+#[allow(dead_code, reason = "not every test binary needs all of it")]
+#[path = "../support/waiting.rs"]
+mod waiting;

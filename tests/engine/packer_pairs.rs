@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use proglog::log::{CursorUpdate, Expected, Header, Log, LogConfig, LogName, LogSettings, Offset};
 use proglog::service::{
@@ -19,6 +19,7 @@ use crate::disk::Disk;
 use crate::disk_call::Call;
 use crate::gate::Gate;
 use crate::support::LogDir;
+use crate::waiting;
 
 const DISK_BYTES: u64 = 2 << 20;
 const TABLE: &str = "table";
@@ -59,11 +60,7 @@ fn bytes_in(dir: &Path) -> u64 {
 }
 
 async fn until(what: &str, condition: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !condition().await {
-        assert!(Instant::now() < deadline, "timed out waiting until {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    waiting::until(what, async || condition().await.then_some(())).await;
 }
 
 fn compacted() -> LogSettings {

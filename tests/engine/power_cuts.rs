@@ -18,6 +18,7 @@ use crate::after_power_cut::{DiskContent, Survivors};
 use crate::disk::{Call, Disk, Fault};
 use crate::faults::every_call::{Transcript, assert_goes_on, at_each_call, config, run};
 use crate::support::{LogDir, append, from_environment, records, seed, small_segments, walk};
+use crate::waiting::PATIENCE;
 
 /// Tries several outcomes of a power cut: none of the unsynced changes have reached the disk, all of them, and random
 /// parts drawn with `seed`.
@@ -115,7 +116,7 @@ fn a_power_cut_takes_at_most_what_came_since_the_last_sync_in_the_background() {
     }
     assert!(gate.wait_for(1), "nothing is synced in the background");
     gate.let_one_through();
-    synced.recv_timeout(Duration::from_secs(20)).expect("a sync");
+    synced.recv_timeout(PATIENCE).expect("a sync");
     append(&log, &[b"since then"]).expect("an append");
     let after = LogDir::quick();
     disk.content().lay_out(dir.parent(), after.parent(), Survivors::Synced);

@@ -50,3 +50,5 @@ mod serving;
 mod topic_export;
 #[path = "../support/transactions/mod.rs"]
 mod transactions;
+#[path = "../support/waiting.rs"]
+mod waiting;

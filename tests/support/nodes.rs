@@ -4,7 +4,7 @@ use std::fs::File;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use proglog::cluster::{
@@ -16,8 +16,7 @@ use proglog::telemetry::{ExpositionFormat, Metrics};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 
-/// How long anything may take that has to happen.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+use crate::waiting::until;
 
 /// The nodes of a test. A node that was stopped is `None`.
 pub(crate) struct Nodes {
@@ -40,18 +39,6 @@ pub(crate) fn noise(n_bytes: usize) -> String {
 pub(crate) fn batch(values: &[&str]) -> Batch {
     let record = |value: &&str| NewRecord::new((*value).to_owned());
     Batch { records: values.iter().map(record).collect(), expected_offset: None }
-}
-
-/// Waits until `condition` returns something.
-pub(crate) async fn until<T>(what: &str, mut condition: impl AsyncFnMut() -> Option<T>) -> T {
-    let begun = Instant::now();
-    loop {
-        if let Some(found) = condition().await {
-            return found;
-        }
-        assert!(begun.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
 }
 
 /// A port that is free now, and its address.

@@ -14,8 +14,8 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::nodes::until;
 use crate::s3::set_aws_variables;
+use crate::waiting::until;
 
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 

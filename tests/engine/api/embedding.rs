@@ -12,6 +12,7 @@ use proglog::log::{
 };
 
 use crate::support::{LogDir, build, damage, small_segments};
+use crate::waiting::PATIENCE;
 
 fn append_order(log: &Log) -> Result<Offset, LogError> {
     let headers = [Header::new("source", "shop")];
@@ -107,7 +108,7 @@ fn a_tailing_reader_gets_the_records_that_come_later() {
             }
         })
     });
-    let receive = || received.recv_timeout(Duration::from_secs(60)).expect("a record");
+    let receive = || received.recv_timeout(PATIENCE).expect("a record");
     assert_eq!(receive(), b"first");
     log.append_value("second").expect("an append");
     assert_eq!(receive(), b"second");

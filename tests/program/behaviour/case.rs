@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use proglog::log::{CursorUpdate, Expected, LogSettings, Offset};
 
@@ -11,7 +11,7 @@ use crate::behaviour::interfaces::{
     Ack, Coded, Conditions, Cursor, Feature, Http, Interface, Sender, Tail, Target,
 };
 use crate::kafka::Connection;
-use crate::nodes::PATIENCE;
+use crate::waiting::{PATIENCE, retry};
 
 /// A value that fills a segment, so that truncation and retention remove records one by one.
 pub(crate) const SEGMENT_FILLER: &[u8] = &[7; 900];
@@ -182,15 +182,10 @@ impl<'a> Log<'a> {
 
     /// Waits until the lowest offset is at least this one, and returns it.
     pub(crate) fn wait_for_lowest(&self, wanted: u64) -> u64 {
-        let begun = Instant::now();
-        loop {
+        retry(&format!("the log begins at {wanted}"), Duration::from_millis(50), PATIENCE, || {
             let (lowest, _) = self.bounds().expect("the log");
-            if lowest >= wanted {
-                return lowest;
-            }
-            assert!(begun.elapsed() < PATIENCE, "the log begins at {lowest}, not at {wanted}");
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            if lowest >= wanted { Ok(lowest) } else { Err(format!("but at {lowest}")) }
+        })
     }
 
     pub(crate) fn truncate(&self, before: u64) -> Coded<u64> {

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -11,13 +11,12 @@ use crate::kafka::{
     Batch, Commit, Connection, Fields, Join, Joined, Member, Outcome, Record, api, code,
 };
 use crate::servers::{Servers, proglog};
+use crate::waiting::{PATIENCE, SHORT_PATIENCE, retry};
 
 pub(crate) const GROUP: &str = "g";
 
 /// A topic with three partitions.
 pub(crate) const TOPIC: &str = "t";
-
-const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -25,35 +24,19 @@ pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
 }
 
 /// Waits until `condition` returns something.
-pub(crate) fn until<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
-    poll(what, Duration::from_millis(10), PATIENCE, condition)
+pub(crate) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
+    retry(what, Duration::from_millis(10), SHORT_PATIENCE, || condition().ok_or_else(String::new))
 }
 
 /// Like [`until`], for the work of retention or of the packer. Those act once a second, so asking often only costs CPU
 /// time.
-pub(crate) fn until_tick<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
-    poll(what, Duration::from_millis(200), PATIENCE, condition)
+pub(crate) fn until_tick<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
+    retry(what, Duration::from_millis(200), SHORT_PATIENCE, || condition().ok_or_else(String::new))
 }
 
 /// Like [`until_tick`], for a pass over many megabytes. It has a low priority, so a busy machine slows it down most.
-pub(crate) fn until_long_pass<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
-    poll(what, Duration::from_secs(1), 20 * PATIENCE, condition)
-}
-
-fn poll<T>(
-    what: &str,
-    pause: Duration,
-    patience: Duration,
-    mut condition: impl FnMut() -> Option<T>,
-) -> T {
-    let begun = Instant::now();
-    loop {
-        if let Some(found) = condition() {
-            return found;
-        }
-        assert!(begun.elapsed() < patience, "{what}: not within {patience:?}");
-        std::thread::sleep(pause);
-    }
+pub(crate) fn until_long_pass<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
+    retry(what, Duration::from_secs(1), 3 * PATIENCE, || condition().ok_or_else(String::new))
 }
 
 /// A batch without compression that is large enough to be stored as it came.

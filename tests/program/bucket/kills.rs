@@ -19,12 +19,10 @@ use crate::servers::{NAMES, Servers, program};
 use crate::transactions::commands::Source;
 use crate::transactions::threads::Threads;
 use crate::transactions::{Ledger, Plan};
+use crate::waiting::PATIENCE;
 
 /// The WAL is small, so that a node which was away for some time needs a snapshot.
 const CLUSTER_FLAGS: [&str; 3] = ["--wal-bytes=32KiB", "--election-timeout=1s", "--vote"];
-
-/// A busy machine and a few hanging requests must fit into this.
-const PATIENCE: Duration = Duration::from_secs(240);
 
 const KILLS_PER_TAKEOVER: u64 = 20;
 

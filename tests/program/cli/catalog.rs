@@ -11,7 +11,8 @@ use rustix::process::{Pid, Signal};
 use serde_json::{Value, json};
 
 use crate::cli::http::{call, try_call};
-use crate::cli::support::{PATIENCE, Place};
+use crate::cli::support::Place;
+use crate::waiting::PATIENCE;
 
 /// Sets a cursor of the log `a`, with `number` in a note of this length. Returns whether that was acknowledged.
 fn commit(address: SocketAddr, cursor: &str, number: u64, n_bytes: usize) -> bool {
@@ -134,7 +135,7 @@ fn a_torn_change_is_ignored_and_the_next_writer_warns() {
 fn call_kafka(address: SocketAddr, api: u8, fields: &[u8], code_from_end: usize) -> [u8; 2] {
     let request = [&[0, api, 0, 2, 0, 0, 0, 0, 0, 0], &b"\0\0\0\x01\0\x01t"[..], fields].concat();
     let mut stream = TcpStream::connect(address).expect("connected");
-    stream.set_read_timeout(Some(4 * PATIENCE)).expect("a timeout");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     let n_bytes = (request.len() as u32).to_be_bytes();
     stream.write_all(&[&n_bytes[..], &request].concat()).expect("sent");
     let mut n_bytes = [0; 4];

@@ -4,13 +4,13 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::thread;
-use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::cli::http::call;
 use crate::cli::logs::{assert_fails, in_both_modes};
-use crate::cli::support::{PATIENCE, Place, RunOutput, heeding_signals, signal, wait};
+use crate::cli::support::{Place, RunOutput, heeding_signals, signal, wait};
+use crate::waiting::wait_until;
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
@@ -165,11 +165,7 @@ fn after_a_signal_the_command_ends_without_seeing_the_end_of_its_input() {
         assert!(!wait(&mut reader).success());
         // The output ends only when all processes of the command have.
         let rest = thread::spawn(move || said.count());
-        let deadline = Instant::now() + PATIENCE;
-        while !rest.is_finished() {
-            assert!(Instant::now() < deadline, "LEFT RUNNING after {sent:?}");
-            thread::sleep(Duration::from_millis(5));
-        }
+        wait_until(&format!("nothing is LEFT RUNNING after {sent:?}"), || rest.is_finished());
         assert_eq!(rest.join().expect("no panic"), 0, "TORN after {sent:?}");
     }
     assert_eq!(place.run("read --cursor c --count 1").success(), "a\n");

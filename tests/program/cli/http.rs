@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 
 use serde_json::Value;
 
-use crate::cli::support::PATIENCE;
+use crate::waiting::PATIENCE;
 
 /// Sends a request such as `GET /v1/logs`. Returns the status and the JSON of the response, if all of it arrives.
 pub(crate) fn try_call(

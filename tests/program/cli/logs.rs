@@ -3,12 +3,13 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::Signal;
 
 use crate::cli::http::call;
-use crate::cli::support::{PATIENCE, Place, RunOutput};
+use crate::cli::support::{Place, RunOutput};
+use crate::waiting::poll_until;
 
 /// Runs `test` in a directory, and on a server. It gets the flags that select either.
 pub(crate) fn in_both_modes(test: impl Fn(&Place, &str)) {
@@ -313,11 +314,7 @@ fn retention_empties_a_quiet_log_once_no_cursor_holds_it() {
         call(server.http, &format!("GET /v1/logs/{log}"), &[], "", 200)["lowest_offset"].clone()
     };
     let wait_until_empty = |log| {
-        let deadline = Instant::now() + PATIENCE;
-        while lowest(log) != 2 {
-            assert!(Instant::now() < deadline, "{log} keeps its records");
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        poll_until(&format!("{log} is empty"), Duration::from_millis(20), || lowest(log) == 2);
     };
     wait_until_empty("quiet");
     call(server.http, "POST /v1/logs/held/truncate", &[], r#"{"before":2}"#, 200);

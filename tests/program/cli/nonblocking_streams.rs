@@ -2,13 +2,13 @@
 
 use std::io::{BufRead, BufReader, ErrorKind, PipeReader, PipeWriter, Read, Write, pipe};
 use std::process::{Child, Command, Stdio};
-use std::time::Instant;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 
-use crate::cli::support::{PATIENCE, Place, RunOutput};
+use crate::cli::support::{Place, RunOutput};
 use crate::interruptions::uninterrupted;
+use crate::waiting::wait_until;
 
 /// The unit in which a pipe gets space again.
 const PAGE: usize = 4096;
@@ -31,13 +31,9 @@ fn run_slowly(
     (mut reader, writer, n_before): (PipeReader, PipeWriter, usize),
 ) -> (Option<i32>, String) {
     let mut child = command(writer.try_clone().expect("the same pipe"));
-    let deadline = Instant::now() + PATIENCE;
     let at_once = Timespec { tv_sec: 0, tv_nsec: 0 };
     let n_writable = || Ok(poll(&mut [PollFd::new(&writer, PollFlags::OUT)], Some(&at_once))?);
-    while uninterrupted(n_writable).expect("a pipe") > 0 {
-        assert!(Instant::now() < deadline, "too little is printed");
-        std::thread::yield_now();
-    }
+    wait_until("the pipe is full", || uninterrupted(n_writable).expect("a pipe") == 0);
     drop(writer);
     let mut printed = Vec::new();
     reader.read_to_end(&mut printed).expect("readable");

@@ -6,7 +6,8 @@ use std::thread;
 
 use crate::cli::decoding::{append, order_line};
 use crate::cli::logs::in_both_modes;
-use crate::cli::support::{PATIENCE, Place};
+use crate::cli::support::Place;
+use crate::waiting::PATIENCE;
 
 /// Runs a command that has to succeed, and returns its standard error.
 #[track_caller]

@@ -1,8 +1,7 @@
 //! Packing by `proglog pack` and by a server, and reading what it leaves.
 
 use std::fs;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -10,8 +9,9 @@ use serde_json::Value;
 use crate::broker::support::block_on;
 use crate::cli::http::call;
 use crate::cli::logs::assert_fails;
-use crate::cli::support::{PATIENCE, Place};
+use crate::cli::support::Place;
 use crate::servers::Servers;
+use crate::waiting::poll_until;
 
 /// What is left of [`fill`] after compaction.
 const LEFT: &str = "0 298 299 300 ";
@@ -33,12 +33,8 @@ fn saved_bytes(place: &Place, flags: &str) -> u64 {
 }
 
 #[track_caller]
-fn wait_until(mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !condition() {
-        assert!(Instant::now() < deadline, "the packer hasn't done it");
-        thread::sleep(Duration::from_millis(100));
-    }
+fn wait_for_packer(condition: impl FnMut() -> bool) {
+    poll_until("the packer has done it", Duration::from_millis(100), condition);
 }
 
 #[test]
@@ -137,7 +133,7 @@ fn a_server_removes_superseded_records_and_serves_the_rest() {
         .run(&format!("logs create prices --compact --compress --compact-max-lag 1s{to}"))
         .success();
     fill(&place, &to);
-    wait_until(|| offsets(&place, &log) == LEFT);
+    wait_for_packer(|| offsets(&place, &log) == LEFT);
     assert_eq!(offsets(&place, &format!("--topic prices{to}")), LEFT);
     assert_eq!(offsets(&place, &format!("{log} --offset 5:200")), "");
     assert_eq!(offsets(&place, &format!("{log} --offset 5 --key k2 --follow -n 1")), "300 ");
@@ -173,9 +169,9 @@ fn a_server_purges_delete_markers_and_retention_removes_packs() {
     fill(&place, &to);
     let input = b"{\"key\":\"once\",\"value\":null}\n{\"key\":\"k2\",\"text\":\"last\"}\n";
     place.run_with(&format!("append --format json {log}"), input).success();
-    wait_until(|| offsets(&place, &log) == "298 299 302 ");
+    wait_for_packer(|| offsets(&place, &log) == "298 299 302 ");
     place.run(&format!("logs set prices --retain-age 1s{to}")).success();
-    wait_until(|| place.run(&format!("info {log}")).success().contains("lowest offset: 303"));
+    wait_for_packer(|| place.run(&format!("info {log}")).success().contains("lowest offset: 303"));
 }
 
 #[test]
@@ -185,7 +181,7 @@ fn a_forgotten_hold_stops_no_pass_beyond_hold_bytes() {
     fill(&place, "");
     place.run("--log prices cursors set forgotten 0 --hold").success();
     let server = place.serve_with("--compact-delay 0s --hold-bytes 1KiB");
-    wait_until(|| offsets(&place, &format!("--log prices --server {}", server.grpc)) == LEFT);
+    wait_for_packer(|| offsets(&place, &format!("--log prices --server {}", server.grpc)) == LEFT);
 }
 
 #[test]
@@ -195,7 +191,7 @@ fn a_server_compresses_sealed_segments() {
     let to = format!("--server {}", server.grpc);
     let lines = "the same line, again and again\n".repeat(5000);
     place.run_with(&format!("append --batch-records 100 {to}"), lines.as_bytes()).success();
-    wait_until(|| saved_bytes(&place, &to) > 100_000);
+    wait_for_packer(|| saved_bytes(&place, &to) > 100_000);
     assert!(call(server.http, "GET /v1/log", &[], "", 200)["saved_bytes"].as_u64() > Some(100_000));
     assert_eq!(place.run(&format!("read {to}")).success(), lines);
 }
@@ -208,7 +204,7 @@ fn a_follower_does_not_count_truncated_records_as_compacted() {
     servers.flags[0].extend(["--segment-bytes", "1KiB"].map(str::to_owned));
     let servers = block_on(servers.start_first(3));
     if block_on(servers.leader()) != 0 {
-        wait_until(|| block_on(servers.run(0, "cluster lead a")).is_ok());
+        wait_for_packer(|| block_on(servers.run(0, "cluster lead a")).is_ok());
     }
     let place = Place::new();
     let to = &format!(" --server {}", servers.grpc[0]);
@@ -222,7 +218,7 @@ fn a_follower_does_not_count_truncated_records_as_compacted() {
         [format!("--server {}", servers.grpc[1]), format!("--dir {}", servers.log_dir(1).display())]
     {
         let info = || place.run_bare(&format!("info --log prices {follower}")).success();
-        wait_until(|| info().contains("has removed"));
+        wait_for_packer(|| info().contains("has removed"));
         assert!(info().contains(" 301; compaction or repair has removed 297 "), "{}", info());
     }
 }

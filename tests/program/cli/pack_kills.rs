@@ -12,9 +12,10 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::cli::http::{call, try_call};
-use crate::cli::support::{PATIENCE, Place};
+use crate::cli::support::Place;
 use crate::key_lines::{self, FORMAT};
 use crate::key_updates::{LOG, key_at, value_at};
+use crate::waiting::{poll_until, wait_until};
 
 /// Errors after which the manual says to copy a log anew.
 const GAPS: [&str; 2] = ["has purged delete markers", "which the backup lacks"];
@@ -75,12 +76,8 @@ impl Run {
     /// Retries the newest records with an idempotency key, and the oldest. Then appends one more.
     fn retry(&mut self) {
         let server = self.place.serve();
-        let deadline = Instant::now() + PATIENCE;
-        while try_call(server.http, &format!("GET /v1/logs/{LOG}"), &[], "")
-            .is_none_or(|it| it.0 != 200)
-        {
-            assert!(Instant::now() < deadline, "the server hasn't started");
-        }
+        let ask = || try_call(server.http, &format!("GET /v1/logs/{LOG}"), &[], "");
+        wait_until("the server has started", || ask().is_some_and(|it| it.0 == 200));
         let old = self.retried.iter().rev().take(3).chain(self.retried.first());
         for &offset in old.chain([&self.end]) {
             let key = format!("Idempotency-Key: {offset}");
@@ -102,11 +99,8 @@ impl Run {
 
     /// Returns at a random moment after a pack was begun in `dir`, or once the work is done.
     fn choose_moment(&mut self, dir: &str, mut is_done: impl FnMut() -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        while !has_new_pack(&self.dir(dir)) && !is_done() {
-            assert!(Instant::now() < deadline, "no pack was begun");
-            thread::sleep(Duration::from_micros(200));
-        }
+        let has_begun = || has_new_pack(&self.dir(dir)) || is_done();
+        poll_until("a pack is begun", Duration::from_micros(200), has_begun);
         let n_bits = self.random.u32(6..16);
         thread::sleep(Duration::from_micros(self.random.u64(..1 << n_bits)));
     }

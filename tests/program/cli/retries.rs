@@ -5,20 +5,12 @@ use std::io::Write;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
 use crate::cli::http::{call, try_call};
-use crate::cli::support::{PATIENCE, Place, RunOutput};
-
-fn wait_until(mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !condition() {
-        assert!(Instant::now() < deadline, "no progress");
-        thread::sleep(Duration::from_millis(1));
-    }
-}
+use crate::cli::support::{Place, RunOutput};
+use crate::waiting::wait_until;
 
 #[test]
 fn a_producer_is_held_to_its_sequence_and_epoch() {
@@ -139,7 +131,7 @@ fn kills_among_blind_retries_deletes_and_cursors_leave_each_batch_once() {
             let exists = &mut exists;
             scope.spawn(move || create_and_delete(http, round, exists));
             let has_failed = || threads.iter().any(|thread| thread.is_finished());
-            wait_until(|| progress.load(Ordering::Relaxed) >= goal || has_failed());
+            wait_until("progress", || progress.load(Ordering::Relaxed) >= goal || has_failed());
             server.stop(Signal::KILL);
         });
     }
@@ -184,7 +176,7 @@ fn a_pipe_stores_each_line_once_through_kills_of_the_server() {
         stdin.write_all(lines.as_bytes()).expect("written");
         expected.push_str(&lines);
         let next = || call(server.http, "GET /v1/logs/a", &[], "", 200)["next_offset"].as_u64();
-        wait_until(|| next() > Some(round * 2000));
+        wait_until("progress", || next() > Some(round * 2000));
         // The next line is in flight when the server dies.
         server.signal(Signal::STOP);
         stdin.write_all(b"in flight\n").expect("written");

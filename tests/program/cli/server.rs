@@ -8,6 +8,7 @@ use rustix::process::Signal;
 
 use crate::cli::support::{Place, RunOutput, signal, wait};
 use crate::serving::Serving;
+use crate::waiting::wait_until;
 
 /// Two records with times of their own, and one that isn't text.
 const RECORDS: &[u8] = br#"{"text":"one","key":"k","timestamp":"2026-01-01T00:00:00Z"}
@@ -223,18 +224,13 @@ fn following_from_a_time_in_the_future_prints_nothing_older() {
 
 /// Waits until `read --follow` has found its start: from then on it catches SIGTERM.
 fn wait_until_following(tailer: &std::process::Child) {
-    let begun = Instant::now();
-    loop {
+    wait_until("it follows", || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", tailer.id()));
         let status = status.expect("it runs");
         let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).expect("a mask");
         let caught = u64::from_str_radix(caught.trim(), 16).expect("a mask");
-        if caught & (1 << (Signal::TERM.as_raw() - 1)) != 0 {
-            return;
-        }
-        assert!(begun.elapsed() < crate::cli::support::PATIENCE, "it doesn't follow");
-        std::thread::sleep(std::time::Duration::from_millis(5));
-    }
+        caught & (1 << (Signal::TERM.as_raw() - 1)) != 0
+    });
 }
 
 #[test]

@@ -3,23 +3,20 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::io::ioctl_fionread;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::cli::support::{PATIENCE, Place, heeding_signals, signal, wait};
+use crate::cli::support::{Place, heeding_signals, signal, wait};
+use crate::waiting::{poll_until, wait_until};
 
 /// Starts an append that has read one line and waits for more.
 fn lingering(command: &mut Command) -> Child {
     let mut child = command.spawn().expect("it starts");
     let mut input = child.stdin.take().expect("piped");
     input.write_all(b"one\n").expect("written");
-    let deadline = Instant::now() + PATIENCE;
-    while ioctl_fionread(&input).expect("a pipe") > 0 {
-        assert!(Instant::now() < deadline, "the line is not read");
-        std::thread::yield_now();
-    }
+    wait_until("the line is read", || ioctl_fionread(&input).expect("a pipe") == 0);
     child.stdin = Some(input);
     child
 }
@@ -103,12 +100,10 @@ fn a_later_signal_kills_a_command_that_is_stuck() {
     // Nobody reads the rest of the record.
     let mut child = place.start("read --follow");
     child.stdout.as_mut().expect("piped").read_exact(&mut [0]).expect("it prints");
-    let deadline = Instant::now() + PATIENCE;
-    while child.try_wait().expect("a process").is_none() {
-        assert!(Instant::now() < deadline, "the process didn't end");
+    poll_until("the process ends", Duration::from_millis(10), || {
         signal(&child, Signal::TERM);
-        std::thread::sleep(Duration::from_millis(10));
-    }
+        child.try_wait().expect("a process").is_some()
+    });
     assert_eq!(wait(&mut child).code(), None);
 }
 

@@ -5,11 +5,12 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::cli::support::{PATIENCE, Place, RunOutput, signal, wait};
+use crate::cli::support::{Place, RunOutput, signal, wait};
+use crate::waiting::wait_until;
 
 fn line(reader: &mut impl BufRead) -> String {
     let mut line = String::new();
@@ -323,15 +324,10 @@ fn retry_for_waits_for_another_writer() {
 /// Returns once a process has opened the directory to lock it. By then, an append has looked up its topic.
 fn await_lock(place: &Place, child: &Child) {
     let dir = place.log().canonicalize().expect("a directory");
-    let deadline = Instant::now() + PATIENCE;
-    loop {
+    wait_until("the process opens the directory", || {
         let files = std::fs::read_dir(format!("/proc/{}/fd", child.id())).expect("a process");
-        if files.flatten().any(|file| file.path().read_link().is_ok_and(|path| path == dir)) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "the process didn't open the directory");
-        thread::sleep(Duration::from_millis(2));
-    }
+        files.flatten().any(|file| file.path().read_link().is_ok_and(|path| path == dir))
+    });
 }
 
 #[test]

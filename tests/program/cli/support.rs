@@ -5,15 +5,13 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::serving::Serving;
-
-/// The time after which a test stops waiting for a process, and fails.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+use crate::waiting::{PATIENCE, retry};
 
 /// A temporary directory with the test's log in `log`.
 pub(crate) struct Place {
@@ -126,14 +124,9 @@ pub(crate) fn signal(child: &Child, signal: Signal) {
 
 /// Waits until a process ends, and fails if that takes too long.
 pub(crate) fn wait(child: &mut Child) -> ExitStatus {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(status) = child.try_wait().expect("the process can be waited for") {
-            return status;
-        }
-        assert!(Instant::now() < deadline, "the process didn't end");
-        std::thread::sleep(Duration::from_millis(2));
-    }
+    retry("the process ends", Duration::from_millis(2), PATIENCE, || {
+        child.try_wait().expect("a process").ok_or_else(String::new)
+    })
 }
 
 /// Returns the command with default signal handling, as a terminal starts it. The process that runs the tests may

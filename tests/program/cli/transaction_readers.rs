@@ -12,8 +12,9 @@ use serde_json::{Value, json};
 
 use crate::cli::http::call;
 use crate::cli::logs::assert_fails;
-use crate::cli::support::{PATIENCE, signal, wait};
+use crate::cli::support::{signal, wait};
 use crate::cli::transactions::Scene;
+use crate::waiting::PATIENCE;
 
 const NOTE: &str = "t: reading stops at offset 4, since a transaction is open";
 

@@ -96,7 +96,7 @@ async fn servers_of_different_clusters_cause_a_warning() {
         let addresses = format!("{},{},{other}", first.address, second.address);
         let mut info = proglog(&["info", "--server", &addresses]);
         // A server that is slow at this moment isn't waited for.
-        let warning = crate::nodes::until("a warning", async || {
+        let warning = crate::waiting::until("a warning", async || {
             let output = info.output().await.expect("a program");
             Some(String::from_utf8_lossy(&output.stderr).into_owned())
                 .filter(|said| !said.is_empty())

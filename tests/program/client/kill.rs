@@ -9,7 +9,6 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 
 use proglog::client::{Client, ClientError, RecordsOptions};
 use proglog::log::{LogReader, Verdict, verify};
@@ -20,13 +19,12 @@ use tokio::time::timeout;
 
 use crate::client::server::patient;
 use crate::serving::Serving;
+use crate::waiting::PATIENCE;
 
 const N_WRITERS: u64 = 8;
 
 /// The least number of acknowledgements between two kills.
 const N_BETWEEN: u64 = 100;
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 fn serve(dir: &Path, grpc: &str) -> Serving {
     let binary = std::env::var_os("PROGLOG_BIN")

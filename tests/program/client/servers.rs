@@ -17,7 +17,7 @@ use crate::callers::Callers;
 use crate::client::fake_service::{Fake, Fate, rejection};
 use crate::client::server::{Server, batch, patient};
 use crate::client::test_cluster::bootstrap;
-use crate::nodes::until;
+use crate::waiting::until;
 
 /// Makes one attempt at each call.
 fn hasty() -> ClientConfig {

@@ -11,7 +11,8 @@ use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinHandle;
 
-use crate::nodes::{config, listen, until};
+use crate::nodes::{config, listen};
+use crate::waiting::until;
 
 /// A node, and its port for clients.
 pub(crate) struct TestNode {

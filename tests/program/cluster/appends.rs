@@ -6,7 +6,8 @@ use proglog::cluster::StoppedServer;
 use proglog::log::Offset;
 use proglog::service::{Batch, CommitLog};
 
-use crate::nodes::{Nodes, batch, until};
+use crate::nodes::{Nodes, batch};
+use crate::waiting::until;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn batches_that_come_together_get_responses_of_their_own() {

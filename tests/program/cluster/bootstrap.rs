@@ -9,7 +9,8 @@ use proglog::service::{CommitLog, ServiceError};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use crate::nodes::{Nodes, PATIENCE, batch, config, listen, until};
+use crate::nodes::{Nodes, batch, config, listen};
+use crate::waiting::{PATIENCE, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_nodes_with_one_list_hold_one_log() {

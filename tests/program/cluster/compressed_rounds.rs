@@ -7,7 +7,8 @@ use proglog::cluster::StoppedServer;
 use proglog::log::{Offset, Verdict, verify};
 use proglog::service::CommitLog;
 
-use crate::nodes::{Nodes, until};
+use crate::nodes::Nodes;
+use crate::waiting::until;
 
 const N_RECORDS: usize = 1000;
 

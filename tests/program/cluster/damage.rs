@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use rustix::process::Signal;
 
-use crate::nodes::until;
 use crate::servers::{NAMES, Servers};
+use crate::waiting::until;
 
 /// Three nodes with the log `orders`, whose two records have a segment each; a follower; and that log's directory there.
 async fn with_orders() -> (Servers, usize, PathBuf) {

@@ -10,7 +10,8 @@ use proglog::log::member::{Boundary, Entry, EntryId, MemberLog, Payload, Vote};
 use proglog::log::{LogConfig, NewRecord, Verdict, verify};
 use proglog::service::{ClusterChange, CommitLog};
 
-use crate::nodes::{Nodes, PATIENCE, config, listen, until};
+use crate::nodes::{Nodes, config, listen};
+use crate::waiting::{PATIENCE, until};
 
 fn files(dir: &Path) -> Vec<PathBuf> {
     let paths = dir.read_dir().expect("a directory").map(|entry| entry.expect("a name").path());

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use crate::nodes::until;
 use crate::servers::{Servers, proglog};
+use crate::waiting::until;
 
 /// The three nodes by their roles in the accident.
 struct Accident {

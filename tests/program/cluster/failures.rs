@@ -17,7 +17,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::nodes::{Nodes, PATIENCE, all_records, batch, listen, small_segments, until};
+use crate::nodes::{Nodes, all_records, batch, listen, small_segments};
+use crate::waiting::{PATIENCE, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]

@@ -9,8 +9,9 @@ use proglog::service::{ClusterChange, CommitLog};
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
-use crate::nodes::{Nodes, batch, noise, until};
+use crate::nodes::{Nodes, batch, noise};
 use crate::servers::Servers;
+use crate::waiting::until;
 
 /// Less than the 10 s after which a request stops waiting for a leader anyway.
 const SOON: Duration = Duration::from_secs(7);

@@ -5,8 +5,9 @@ use std::path::Path;
 
 use rustix::process::Signal;
 
-use crate::nodes::{noise, until};
+use crate::nodes::noise;
 use crate::servers::{NAMES, Servers, proglog};
+use crate::waiting::until;
 
 const JSON: &str = "Content-Type: application/json\r\n";
 

@@ -8,7 +8,8 @@ use proglog::log::{LogError, Offset};
 use proglog::service::{ClusterChange, CommitLog, ServerInfo, ServerRole, ServiceError};
 use tokio::time::timeout;
 
-use crate::nodes::{Nodes, PATIENCE, batch, config, listen, until};
+use crate::nodes::{Nodes, batch, config, listen};
+use crate::waiting::{PATIENCE, until};
 
 /// Asks for a change that has to be rejected, and returns why it was. The cluster has to continue.
 async fn rejected(nodes: &Nodes, leader: usize, change: ClusterChange) -> String {

@@ -2,7 +2,8 @@
 
 use proglog::service::{ClusterChange, CommitLog};
 
-use crate::nodes::{Nodes, until};
+use crate::nodes::Nodes;
+use crate::waiting::until;
 
 /// The nodes that say that they lead.
 fn leaders(nodes: &Nodes) -> Vec<usize> {

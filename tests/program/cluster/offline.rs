@@ -7,7 +7,8 @@ use proglog::log::member::{Boundary, MemberLog};
 use proglog::log::{LogConfig, Offset};
 use proglog::service::{ClusterChange, CommitLog, ServerRole};
 
-use crate::nodes::{Nodes, all_records, batch, config, listen, steady, until};
+use crate::nodes::{Nodes, all_records, batch, config, listen, steady};
+use crate::waiting::until;
 
 /// Starts a node that joins the one at `leader`, or that needs nobody.
 async fn start(name: &str, dir: &Path, leader: Option<&str>) -> (Node, String) {

@@ -5,8 +5,8 @@ use std::os::unix::fs::FileExt;
 
 use rustix::process::Signal;
 
-use crate::nodes::until;
 use crate::servers::{NAMES, Servers};
+use crate::waiting::until;
 
 const FLAGS: [&str; 2] = ["--wal-bytes=32KiB", "--compact-delay=10ms"];
 const WITHOUT_REPAIR: [&str; 3] = [FLAGS[0], FLAGS[1], "--no-repair"];

@@ -15,8 +15,8 @@ use proglog::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 
-use crate::nodes::until;
 use crate::servers::{NAMES, Servers, proglog};
+use crate::waiting::until;
 
 fn seconds(default: u64) -> Duration {
     let text = std::env::var("PROGLOG_CLUSTER_SECONDS").ok();

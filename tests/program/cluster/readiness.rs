@@ -4,7 +4,8 @@ use proglog::log::Offset;
 use proglog::service::CommitLog;
 use tokio::time::timeout;
 
-use crate::nodes::{Nodes, PATIENCE};
+use crate::nodes::Nodes;
+use crate::waiting::PATIENCE;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]

@@ -14,7 +14,8 @@ use proglog::log::{Append, Log, LogConfig, LogReader, NewRecord, Offset, Verdict
 use proglog::service::CommitLog;
 use tempfile::TempDir;
 
-use crate::nodes::{batch, config, listen, until};
+use crate::nodes::{batch, config, listen};
+use crate::waiting::until;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 

@@ -8,8 +8,8 @@ use rustix::process::Signal;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-use crate::nodes::until;
 use crate::servers::{NAMES, Servers, program};
+use crate::waiting::until;
 
 async fn append_with_key(servers: &Servers, number: usize) -> (u16, String) {
     let response = servers.call(number, "POST /v1/records", "Idempotency-Key: order-7\r\n", "paid");

@@ -15,8 +15,9 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::nodes::{Nodes, batch, config, listen, noise, until};
+use crate::nodes::{Nodes, batch, config, listen, noise};
 use crate::servers::Servers;
+use crate::waiting::until;
 
 /// A link with a large buffer.
 struct Link {

@@ -4,8 +4,8 @@ use std::fs;
 
 use rustix::process::Signal;
 
-use crate::nodes::until;
 use crate::servers::Servers;
+use crate::waiting::until;
 
 const N_LOGS: usize = 30;
 

@@ -6,8 +6,8 @@ use proglog::wire::v1::GetLogRequest;
 use proglog::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 
-use crate::nodes::until;
 use crate::servers::{NAMES, Servers, proglog};
+use crate::waiting::until;
 
 /// Asks a node in every way. Each has to fail, or to show both records. Returns how many did that.
 async fn n_fresh_reads(servers: &Servers, number: usize) -> usize {

@@ -9,8 +9,9 @@ use rustix::process::Signal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::nodes::{noise, until};
+use crate::nodes::noise;
 use crate::servers::{NAMES, Servers, own_address, proglog};
+use crate::waiting::until;
 
 fn restart(servers: &mut Servers, number: usize, flags: &[&str]) {
     servers.end(number, Signal::TERM);

@@ -2,8 +2,8 @@
 
 use rustix::process::Signal;
 
-use crate::nodes::until;
 use crate::servers::{NAMES, Servers};
+use crate::waiting::until;
 
 #[tokio::test]
 async fn a_server_logs_its_version_and_the_signal_that_stops_it() {

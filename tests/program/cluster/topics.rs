@@ -10,9 +10,9 @@ use proglog::service::NewRecord;
 use rustix::process::Signal;
 use tokio::io::AsyncWriteExt;
 
-use crate::nodes::until;
 use crate::servers::{NAMES, Servers, program};
 use crate::topic_export::{contents, export};
+use crate::waiting::until;
 
 /// Enough partitions that the kill comes while the leader creates their directories.
 const N_PARTITIONS: usize = 60;

@@ -29,7 +29,8 @@ use tonic::transport::Channel;
 
 use crate::docs::page::Page;
 use crate::docs::recording_log::{Asked, RecordingLog};
-use crate::nodes::{Nodes, PATIENCE, until};
+use crate::nodes::Nodes;
+use crate::waiting::{PATIENCE, until};
 
 /// The numbers in the row of a limit that starts with these words, with KiB and MiB as bytes.
 fn limits_of(what: &str) -> Vec<usize> {

@@ -3,7 +3,6 @@
 use std::future::Future;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig, LogName};
 use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
@@ -17,8 +16,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
-/// The time after which a test fails, whatever it waits for.
-const PATIENCE: Duration = Duration::from_secs(30);
+use crate::waiting::SHORT_PATIENCE;
 
 pub(crate) type Client = LogClient<Channel>;
 
@@ -104,7 +102,7 @@ pub(crate) fn log_dir(dir: &TempDir) -> std::path::PathBuf {
 }
 
 pub(crate) async fn within_patience<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, work).await.expect("it is done in time")
+    tokio::time::timeout(SHORT_PATIENCE, work).await.expect("it is done in time")
 }
 
 pub(crate) fn record(value: &str) -> v1::Record {

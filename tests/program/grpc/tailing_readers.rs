@@ -18,6 +18,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::grpc::support::{Client, produce, within_patience};
 use crate::serving::Serving;
+use crate::waiting::PATIENCE;
 
 /// Readers on one connection.
 const N_PER_CONNECTION: usize = 100;
@@ -100,7 +101,7 @@ async fn each_of_many_readers_sees_every_record_once_and_in_order() {
     }
     append(&mut writer, 10..N_RECORDS).await;
     let followed = async { while readers.join_next().await.transpose().expect("all").is_some() {} };
-    tokio::time::timeout(Duration::from_secs(120), followed).await.expect("all are served in time");
+    tokio::time::timeout(PATIENCE, followed).await.expect("all are served in time");
     let grown = serving.resident_bytes().saturating_sub(before);
     let bound = MAX_BYTES_PER_READER * n_readers as u64 + (32 << 20);
     assert!(grown < bound, "{grown} bytes for {n_readers} readers, at most {bound}");

@@ -10,8 +10,8 @@ use tokio::net::TcpStream;
 use tokio::process::Command;
 
 use super::support::{dir_of, metric, start};
-use crate::nodes::until;
 use crate::servers::{Servers, program};
+use crate::waiting::until;
 
 async fn wait_for_metric(servers: &Servers, series: &str, least: f64) {
     until(series, async || metric(servers, 0, series).await.filter(|it| *it >= least)).await;

@@ -7,9 +7,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::nodes::{PATIENCE, until};
 use crate::servers::{proglog, program};
 use crate::serving::Serving;
+use crate::waiting::{PATIENCE, until};
 
 async fn get(server: &Serving, path: &str) -> String {
     let mut connection = TcpStream::connect(server.http).await.expect("a connection");

@@ -10,8 +10,8 @@ use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use super::scrub::{NEVER, OFTEN, first_store, flip, position_of, wait_for_damaged_files};
 use super::support::{json, metric, start};
 use crate::kafka::{Batch, Connection, Record, Transactional};
-use crate::nodes::until;
 use crate::servers::{NAMES, Servers, proglog};
+use crate::waiting::until;
 
 const VALUES: [&str; 4] = ["first", "second", "third", "fourth"];
 

@@ -7,8 +7,8 @@ use rustix::process::Signal;
 
 use super::scrub::{NEVER, OFTEN, flip, position_of, wait_for_damaged_files};
 use super::support::{dir_of, metric, start};
-use crate::nodes::until;
 use crate::servers::{Servers, proglog};
+use crate::waiting::until;
 
 const PATIENT: &str = "--election-timeout=4s";
 

@@ -7,8 +7,9 @@ use rustix::process::Signal;
 
 use super::scrub::{NEVER, OFTEN, flip, position_of, wait_for_damaged_files};
 use super::support::{dir_of, metric, start};
-use crate::nodes::{noise, until};
+use crate::nodes::noise;
 use crate::servers::{Servers, proglog};
+use crate::waiting::until;
 
 async fn append(servers: &Servers, log: &str, value: &str) -> (u16, String) {
     let request = format!("POST /v1/logs/{log}/records");

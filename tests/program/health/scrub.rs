@@ -9,8 +9,8 @@ use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
 use super::support::{json, metric, start};
 use crate::kafka::{Batch, Connection, Record};
-use crate::nodes::until;
 use crate::servers::Servers;
+use crate::waiting::until;
 
 pub(super) const OFTEN: &str = "--scrub-interval=1s";
 pub(super) const NEVER: &str = "--scrub-interval=off";

@@ -8,8 +8,8 @@ use rustix::process::Signal;
 use super::scrub::{flip, position_of, wait_for_damaged_files};
 use super::support::{dir_of, json, metric, single_node, start};
 use crate::kafka::Transactional;
-use crate::nodes::until;
 use crate::servers::Servers;
+use crate::waiting::until;
 
 const OFTEN: &str = "--scrub-interval=1s";
 

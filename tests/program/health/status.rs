@@ -10,8 +10,8 @@ use tokio::net::TcpStream;
 
 use super::support::{json, metric, single_node, start};
 use crate::callers::{now_s, write};
-use crate::nodes::until;
 use crate::servers::{Servers, proglog};
+use crate::waiting::until;
 
 async fn wait_until_well(servers: &Servers) -> String {
     until("the status passes", async || servers.run(0, "cluster status --check").await.ok()).await

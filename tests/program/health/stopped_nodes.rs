@@ -9,8 +9,8 @@ use rustix::process::Signal;
 
 use super::scrub::{NEVER, flip, position_of, wait_for_damaged_files};
 use super::support::{dir_of, start};
-use crate::nodes::until;
 use crate::servers::{Servers, proglog};
+use crate::waiting::until;
 
 fn value(offset: usize) -> String {
     format!("record {offset}{:300}", "")

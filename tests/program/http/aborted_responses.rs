@@ -11,8 +11,9 @@ use rustix::process::Signal;
 
 use crate::http::damage::{flip_a_bit, with_damage};
 use crate::http::process::serve_command;
-use crate::http::support::{EVENTS, JSON, NDJSON, PATIENCE, Server, defaults};
+use crate::http::support::{EVENTS, JSON, NDJSON, Server, defaults};
 use crate::serving::Serving;
+use crate::waiting::PATIENCE;
 
 /// All values together are far larger than the system's buffers for a client that reads nothing.
 const VALUE_BYTES: usize = 1 << 20;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::http::support::PATIENCE;
 use crate::interruptions::uninterrupted;
+use crate::waiting::PATIENCE;
 
 /// One connection.
 pub(crate) struct Client {

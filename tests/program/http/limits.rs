@@ -3,12 +3,13 @@
 use std::io::{Read, Write};
 use std::sync::mpsc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
 
-use crate::http::support::{Fake, NDJSON, PATIENCE, Server, defaults, produce_body, request};
+use crate::http::support::{Fake, NDJSON, Server, defaults, produce_body, request};
+use crate::waiting::{PATIENCE, poll_until};
 
 const SOON: Duration = Duration::from_secs(1);
 
@@ -193,10 +194,9 @@ fn a_busy_connection_ends_after_a_response_if_another_one_waits() {
     assert_eq!(busy.send("GET", "/livez", "").header("connection"), None);
     let mut waiting = server.connect();
     waiting.write(request("GET", "/livez", b""));
-    let started = Instant::now();
-    while busy.send("GET", "/livez", "").header("connection") != Some("close") {
-        assert!(started.elapsed() < PATIENCE);
-    }
+    poll_until("it is closed", Duration::ZERO, || {
+        busy.send("GET", "/livez", "").header("connection") == Some("close")
+    });
     assert!(busy.until_closed().is_empty());
     assert_eq!(waiting.response("GET").header("connection"), None);
     drop(waiting);

@@ -12,8 +12,9 @@ use rustix::time::{ClockId, clock_gettime};
 use tempfile::TempDir;
 
 use crate::http::process::serve_command;
-use crate::http::support::{Client, PATIENCE};
+use crate::http::support::Client;
 use crate::interruptions::uninterrupted;
+use crate::waiting::PATIENCE;
 
 /// A service manager: a socket, in a directory that also holds the log.
 struct Manager {

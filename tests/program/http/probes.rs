@@ -15,8 +15,9 @@ use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
 use crate::http::process::serve_command;
-use crate::http::support::{Client, PATIENCE, defaults, produce_body};
+use crate::http::support::{Client, defaults, produce_body};
 use crate::serving::Serving;
+use crate::waiting::PATIENCE;
 
 const PROBES: [&str; 4] = ["/livez", "/startupz", "/readyz", "/metrics"];
 

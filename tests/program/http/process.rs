@@ -5,15 +5,16 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use proglog::log::{Verdict, verify};
 use rustix::process::{Resource, Rlimit, Signal, prlimit};
 use serde_json::Value;
 
 use crate::http::damage::flip_a_bit;
-use crate::http::support::{Client, PATIENCE, Response, produce_body};
+use crate::http::support::{Client, Response, produce_body};
 use crate::serving::Serving;
+use crate::waiting::wait_until;
 
 const PROGLOG: &str = env!("CARGO_BIN_EXE_proglog");
 
@@ -216,10 +217,7 @@ fn fill(serving: &Serving) -> u64 {
 }
 
 fn wait_until_readyz(serving: &Serving, says: fn(&Response) -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !says(&serving.send("GET", "/readyz", "")) {
-        assert!(Instant::now() < deadline, "/readyz never says so");
-    }
+    wait_until("/readyz says so", || says(&serving.send("GET", "/readyz", "")));
 }
 
 /// Fills the disk of a server, and frees space again.

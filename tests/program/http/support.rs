@@ -5,13 +5,14 @@ use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
 use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
 use proglog::server::{self, Listeners, ServerConfig, Shutdown, ShutdownTrigger};
 use proglog::service::{CommitLog, LocalLogSet, LocalLogSetConfig};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
+
+use crate::waiting::PATIENCE;
 
 pub(crate) use crate::http::client::{Client, Response, request, request_with};
 pub(crate) use crate::http::fake_log::Fake;
@@ -20,9 +21,6 @@ pub(crate) const NDJSON: &str = "application/x-ndjson";
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const EVENTS: &str = "text/event-stream";
 pub(crate) const BYTES: &str = "application/octet-stream";
-
-/// The time after which a test fails, whatever it waits for.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
 pub(crate) fn defaults() -> ServerConfig {
     ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES)

@@ -15,8 +15,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use proglog::log::{LogReader, Offset};
 use rustix::process::Signal;
@@ -26,6 +25,7 @@ use tempfile::TempDir;
 use super::server::call;
 use crate::servers::own_address;
 use crate::serving::Serving;
+use crate::waiting::{PATIENCE, retry};
 
 pub(super) const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -57,12 +57,8 @@ pub(super) fn verify(dir: &Path) -> Option<i32> {
     proglog(dir, "verify --all").output().expect("proglog runs").status.code()
 }
 
-pub(super) fn until(what: &str, mut check: impl FnMut() -> Result<(), String>) {
-    let begun = Instant::now();
-    while let Err(found) = check() {
-        assert!(begun.elapsed() < Duration::from_secs(60), "{what}: {found}");
-        thread::sleep(Duration::from_millis(20));
-    }
+pub(super) fn until(what: &str, check: impl FnMut() -> Result<(), String>) {
+    retry(what, Duration::from_millis(20), PATIENCE, check);
 }
 
 /// Whether a document has all that the released version showed. Objects may have gained fields.

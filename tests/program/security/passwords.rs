@@ -8,7 +8,8 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::time::timeout;
 
 use crate::callers::Callers;
-use crate::security::server::{Caller, Mode, PATIENCE, Server, basic};
+use crate::security::server::{Caller, Mode, Server, basic};
+use crate::waiting::{PATIENCE, SHORT_PATIENCE};
 
 const POLICY: &str = "p, ann, *, produce\np, ann, *, consume\np, bob, *, consume\n";
 
@@ -74,9 +75,9 @@ async fn waiting_reads_over_http_end_with_their_user() {
     while !events.next_line().await.expect("text").expect("a line").contains("first") {}
     server.edit_users("remove ann", "");
     let rest = async { while let Ok(Some(_)) = events.next_line().await {} };
-    timeout(PATIENCE / 6, rest).await.expect("the stream ends before its first keep-alive");
+    timeout(SHORT_PATIENCE / 6, rest).await.expect("the stream ends before its first keep-alive");
     let mut status = String::new();
-    let read = timeout(PATIENCE, poll.take(12).read_to_string(&mut status)).await;
+    let read = timeout(SHORT_PATIENCE, poll.take(12).read_to_string(&mut status)).await;
     read.expect("the end of the wait").expect("text");
     assert_eq!(status, "HTTP/1.1 401");
 }

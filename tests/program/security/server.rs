@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -33,9 +32,7 @@ use tower::ServiceExt;
 
 use crate::callers::{AUDIENCE, Callers, write};
 use crate::raw::Raw;
-
-/// The time after which a test fails, whatever it waits for.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+use crate::waiting::PATIENCE;
 
 /// The ways in which callers can authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

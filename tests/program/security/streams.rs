@@ -7,8 +7,8 @@ use proglog::wire::v1;
 use tokio::time::timeout;
 
 use crate::callers::{Callers, now_s, write};
-use crate::nodes::until;
-use crate::security::server::{Caller, Mode, PATIENCE, Server};
+use crate::security::server::{Caller, Mode, Server};
+use crate::waiting::{PATIENCE, until};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\n";
 const TOKENS: Mode = Mode { certificates: false, tokens: true, users: false };

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use proglog::log::{CatalogReader, CursorUpdate, Log, LogConfig, Offset};
 use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
@@ -18,8 +18,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-/// The time after which a test fails, whatever it waits for.
-const PATIENCE: Duration = Duration::from_secs(30);
+use crate::waiting::PATIENCE;
 
 pub(crate) struct Server {
     pub(crate) http: SocketAddr,

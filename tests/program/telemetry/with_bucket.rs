@@ -6,8 +6,8 @@ use std::process::Command;
 use proglog::log::{Log, LogConfig};
 
 use super::support::scrape;
-use crate::nodes::until;
 use crate::serving::Serving;
+use crate::waiting::until;
 
 /// Returns a scrape from after the server has become the writer of its bucket.
 pub(super) async fn metrics() -> String {

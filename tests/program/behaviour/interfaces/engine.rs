@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proglog::log::{Append, Log, LogError, NewRecord, Offset};
 
 use super::{Ack, Coded, Conditions, Feature, Interface, Tail, Target};
-use crate::nodes::PATIENCE;
+use crate::waiting::PATIENCE;
 
 pub(crate) struct Engine(pub(crate) Arc<Log>);
 

@@ -20,7 +20,7 @@ pub(crate) use self::grpc::Grpc;
 pub(crate) use self::http::Http;
 pub(crate) use self::kafka::Kafka;
 pub(crate) use self::library::Library;
-use crate::nodes::PATIENCE;
+use crate::waiting::PATIENCE;
 
 /// A result, or the code of the error.
 pub(crate) type Coded<T> = Result<T, String>;

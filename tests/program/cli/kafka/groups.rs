@@ -8,6 +8,7 @@ use rustix::process::Signal;
 use super::fields::{array, damage, folder_of, string, take_string};
 use super::{Client, batch, place_with_topic, produce, record, request, serve};
 use crate::cli::support::Place;
+use crate::waiting::wait_until;
 
 const OFFSET_COMMIT: i16 = 8;
 const OFFSET_FETCH: i16 = 9;
@@ -113,11 +114,9 @@ fn a_generation_never_goes_back() {
     client.leave(&member);
 
     let catalog = place.log().join("logs/catalog");
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
-    while String::from_utf8_lossy(&fs::read(&catalog).expect("read")).contains(&member) {
-        assert!(std::time::Instant::now() < deadline, "the empty group stays in the catalog");
-        std::thread::sleep(std::time::Duration::from_millis(10));
-    }
+    wait_until("the empty group leaves the catalog", || {
+        !String::from_utf8_lossy(&fs::read(&catalog).expect("read")).contains(&member)
+    });
     serving.stop(Signal::KILL);
     let serving = serve(&place);
     assert!(Client::of(&serving).join().0 > second, "after the group was forgotten");
