@@ -17,7 +17,7 @@ async fn client_of(fake: &Fake, config: ClientConfig) -> Client {
 
 #[tokio::test]
 async fn what_is_appended_is_read() {
-    let server = Server::start().await;
+    let server = Server::start();
     let client = server.client().await;
     let appended = client.append(batch(&["one", "two"], Some(0))).await.expect("appended");
     assert_eq!((appended.first_offset, appended.last_offset), (Offset(0), Offset(1)));
@@ -32,7 +32,7 @@ async fn what_is_appended_is_read() {
 #[tokio::test]
 async fn rejections_keep_their_codes_and_numbers() {
     let config = LogConfig { max_record_bytes: 3, ..LogConfig::default() };
-    let server = Server::with(config).await;
+    let server = Server::with(config);
     let client = server.client().await;
     let rejected = |error: ClientError| match error {
         ClientError::Refused(rejection) => rejection,
@@ -136,7 +136,7 @@ async fn waiting_has_an_end() {
 
 #[tokio::test]
 async fn a_server_that_is_not_there_is_named() {
-    let mut server = Server::start().await;
+    let mut server = Server::start();
     let client = server.client().await;
     server.stop().await;
     let address = server.address.to_string();
@@ -154,7 +154,7 @@ async fn a_server_that_is_not_there_is_named() {
 
 #[tokio::test]
 async fn an_append_waits_for_a_server_that_comes_back() {
-    let mut server = Server::start().await;
+    let mut server = Server::start();
     let client = server.client().await;
     client.append(batch(&["one"], None)).await.expect("appended");
     server.stop().await;
@@ -168,7 +168,7 @@ async fn an_append_waits_for_a_server_that_comes_back() {
 
 #[tokio::test]
 async fn compression_changes_nothing() {
-    let server = Server::start().await;
+    let server = Server::start();
     let config = ClientConfig { gzip: true, ..patient() };
     let client = Client::connect(&server.address.to_string(), config).await.expect("a server");
     client.append(batch(&["one", "two"], None)).await.expect("appended");

@@ -11,7 +11,7 @@ use crate::client::server::{Server, patient};
 
 #[tokio::test]
 async fn records_keep_their_order_within_tight_bounds() {
-    let server = Server::start().await;
+    let server = Server::start();
     let client = server.client().await;
     let config = AppenderConfig {
         max_batch_records: 7,
@@ -88,7 +88,7 @@ async fn with_an_expected_offset_lost_responses_cost_nothing() {
 
 #[tokio::test]
 async fn a_record_too_large_does_not_take_those_before_it() {
-    let server = Server::with(LogConfig { max_record_bytes: 3, ..LogConfig::default() }).await;
+    let server = Server::with(LogConfig { max_record_bytes: 3, ..LogConfig::default() });
     let client = server.client().await;
     let linger = Duration::from_secs(3600);
     let appender = client.appender(AppenderConfig { linger, ..AppenderConfig::default() });

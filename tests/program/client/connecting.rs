@@ -75,7 +75,7 @@ async fn bench_and_top_pass_over_a_server_that_hangs() {
 #[tokio::test]
 async fn an_error_names_each_server_and_its_resolved_address() {
     let (_hung, hung) = hung();
-    let mut gone = Server::start().await;
+    let mut gone = Server::start();
     gone.stop().await;
     let port = gone.address.port();
     let config = ClientConfig { connect_timeout: Duration::from_secs(1), ..patient() };
@@ -91,7 +91,7 @@ async fn servers_of_different_clusters_cause_a_warning() {
     let protection = Protection::default();
     let (_dir, [first, second]) = bootstrap(&protection, |address| address.to_string()).await;
     let (_other_dir, [stranger]) = bootstrap(&protection, |address| address.to_string()).await;
-    let alone = Server::start().await;
+    let alone = Server::start();
     for (other, said) in [(stranger.address, "is in cluster"), (alone.address, "is standalone")] {
         let addresses = format!("{},{},{other}", first.address, second.address);
         let mut info = proglog(&["info", "--server", &addresses]);

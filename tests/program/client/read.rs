@@ -22,7 +22,7 @@ async fn next_values(records: &mut Records, n_records: usize) -> Vec<String> {
 
 #[tokio::test]
 async fn a_range_is_read_to_its_end() {
-    let server = Server::start().await;
+    let server = Server::start();
     let client = server.client().await;
     client.append(batch(&["a", "b", "c", "d"], None)).await.expect("appended");
     let options =
@@ -38,7 +38,7 @@ async fn a_range_is_read_to_its_end() {
 
 #[tokio::test]
 async fn following_waits_for_what_comes() {
-    let server = Server::start().await;
+    let server = Server::start();
     let client = server.client().await;
     let mut records = client.records(Offset(0), FOLLOW);
     let (first, _) = tokio::join!(records.next_chunk(), client.append(batch(&["a"], None)));
@@ -49,7 +49,7 @@ async fn following_waits_for_what_comes() {
 
 #[tokio::test]
 async fn following_continues_after_a_restart() {
-    let mut server = Server::start().await;
+    let mut server = Server::start();
     let client = server.client().await;
     client.append(batch(&["a", "b"], None)).await.expect("appended");
     let mut records = client.records(Offset(0), FOLLOW);
@@ -64,7 +64,7 @@ async fn following_continues_after_a_restart() {
 
 #[tokio::test]
 async fn an_offset_that_is_not_there_ends_the_stream() {
-    let server = Server::start().await;
+    let server = Server::start();
     let client = server.client().await;
     let mut records = client.records(Offset(5), FOLLOW);
     let error = records.next_chunk().await.expect_err("the log is empty");
@@ -74,7 +74,7 @@ async fn an_offset_that_is_not_there_ends_the_stream() {
 
 #[tokio::test]
 async fn records_before_damage_are_read_and_those_after_it_on_demand() {
-    let mut server = Server::start().await;
+    let mut server = Server::start();
     let client = server.client().await;
     client.append(batch(&["before", "corrupt", "after"], None)).await.expect("appended");
     server.stop().await;
@@ -99,7 +99,7 @@ async fn records_before_damage_are_read_and_those_after_it_on_demand() {
 
 #[tokio::test]
 async fn nothing_comes_before_the_start_time_even_over_a_new_connection() {
-    let mut server = Server::start().await;
+    let mut server = Server::start();
     let client = server.client().await;
     let at = |value, timestamp_us| {
         let mut batch = batch(&[value], None);

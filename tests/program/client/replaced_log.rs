@@ -36,7 +36,7 @@ fn follow(client: &Client, from: u64) -> Records {
 async fn a_stream_is_not_continued_in_another_log() {
     for (n_new, said) in [(1, "ends before offset 1"), (2, "is not the one"), (4, "is not the one")]
     {
-        let mut server = Server::start().await;
+        let mut server = Server::start();
         let client = server.client().await;
         append(&client, &["a", "b"]).await;
         let mut records = follow(&client, 0);
@@ -73,7 +73,7 @@ async fn who_waits_at_the_end_without_having_read_notices_it_too() {
 #[tokio::test]
 async fn a_log_that_gave_up_old_records_is_still_the_same() {
     let config = proglog::log::LogConfig { segment_bytes: 1024, ..Default::default() };
-    let mut server = Server::with(config.clone()).await;
+    let mut server = Server::with(config.clone());
     let client = server.client().await;
     append(&client, &["old"]).await;
     let mut records = follow(&client, 0);

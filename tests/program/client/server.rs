@@ -6,28 +6,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::client::{Client, ClientConfig, RetryConfig};
-use proglog::log::{Log, LogConfig};
-use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{Batch, LocalLog, LocalLogConfig, NewRecord};
+use proglog::log::LogConfig;
+use proglog::server::{self, ServerConfig};
+use proglog::service::{Batch, LocalLog, NewRecord};
 use tempfile::TempDir;
-use tokio::net::{TcpListener, TcpSocket};
-use tokio::task::JoinHandle;
+use tokio::net::TcpListener;
+
+use crate::in_process::{self, ANY_PORT, listen_at, local_log};
 
 /// A server with a log in a directory of its own.
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
     dir: TempDir,
     config: LogConfig,
-    running: Option<(ShutdownTrigger, JoinHandle<()>)>,
+    running: Option<(in_process::Server, Arc<LocalLog>)>,
 }
 
 impl Server {
-    pub(crate) async fn start() -> Server {
-        Server::with(LogConfig::default()).await
+    pub(crate) fn start() -> Server {
+        Server::with(LogConfig::default())
     }
 
-    pub(crate) async fn with(config: LogConfig) -> Server {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    pub(crate) fn with(config: LogConfig) -> Server {
+        let listener = listen_at(ANY_PORT);
         let address = listener.local_addr().expect("an address");
         let dir = tempfile::tempdir().expect("a directory");
         let mut server = Server { address, dir, config, running: None };
@@ -36,31 +37,22 @@ impl Server {
     }
 
     fn run(&mut self, listener: TcpListener) {
-        let log = Log::open(self.dir.path(), self.config.clone()).expect("a log");
-        let log = Arc::new(LocalLog::start(log, &LocalLogConfig::default()).expect("a thread"));
+        let log = Arc::new(local_log(self.dir.path(), self.config.clone()));
         let mut config = ServerConfig::for_records_of(self.config.max_record_bytes);
         config.grace = Duration::from_secs(1);
-        let (trigger, shutdown) = server::shutdown();
-        let listeners = Listeners { http: None, grpc: Some(listener) };
-        let task = tokio::spawn(async move {
-            server::run(listeners, Arc::clone(&log), config, shutdown).await;
-            log.close().await.expect("closed");
-        });
-        self.running = Some((trigger, task));
+        let server = server::Server::new(Arc::clone(&log), config);
+        self.running = Some((in_process::Server::start(server, listener), log));
     }
 
     /// Stops the server as a signal would. Its port stays reserved, so that `restart` gets it.
     pub(crate) async fn stop(&mut self) {
-        let (trigger, task) = self.running.take().expect("it runs");
-        trigger.request();
-        task.await.expect("no panic");
+        let (server, log) = self.running.take().expect("it runs");
+        server.stop().await;
+        log.close().await.expect("closed");
     }
 
     pub(crate) fn restart(&mut self) {
-        let socket = TcpSocket::new_v4().expect("a socket");
-        socket.set_reuseaddr(true).expect("an option");
-        socket.bind(self.address).expect("the same port");
-        self.run(socket.listen(64).expect("a listener"));
+        self.run(listen_at(self.address));
     }
 
     pub(crate) fn dir(&self) -> &Path {

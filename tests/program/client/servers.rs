@@ -57,7 +57,7 @@ async fn a_client_learns_while_it_works() {
 
 #[tokio::test]
 async fn an_address_that_leads_to_another_log_is_not_used() {
-    let stranger = Server::start().await;
+    let stranger = Server::start();
     let (_dir, [mut test_node]) =
         bootstrap(&Protection::default(), |_| stranger.address.to_string()).await;
     let client = Client::connect(&test_node.address.to_string(), hasty()).await.expect("a server");
@@ -124,7 +124,7 @@ async fn a_machine_that_is_switched_off_holds_nobody_up() {
     {
         queue.push(connected.expect("a place in the queue"));
     }
-    let server = Server::start().await;
+    let server = Server::start();
     let config = ClientConfig { connect_timeout: Duration::from_secs(60), ..hasty() };
     let addresses = format!("{address}, {}", server.address);
     let connected = timeout(Duration::from_secs(20), Client::connect(&addresses, config)).await;

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use proglog::cluster::{Node, NodeConfig, Peer, Seeds};
-use proglog::server::{self, Listeners, Protection, ServerConfig, ShutdownTrigger};
+use proglog::server::{self, Protection, ServerConfig};
 use proglog::service::CommitLog;
 use tempfile::TempDir;
-use tokio::net::{TcpListener, TcpSocket};
-use tokio::task::JoinHandle;
+use tokio::net::TcpListener;
 
+use crate::in_process::{Server, listen_at};
 use crate::nodes::{config, listen};
 use crate::waiting::until;
 
@@ -19,7 +19,7 @@ pub(crate) struct TestNode {
     pub(crate) address: SocketAddr,
     node: Node,
     config: ServerConfig,
-    serving: Option<(ShutdownTrigger, JoinHandle<()>)>,
+    serving: Option<Server>,
 }
 
 /// Bootstraps a cluster. `advertised` maps each real client address to the advertised one.
@@ -68,24 +68,17 @@ pub(crate) async fn bootstrap<const N: usize>(
 
 impl TestNode {
     fn serve(&mut self, listener: TcpListener) {
-        let (trigger, shutdown) = server::shutdown();
-        let listeners = Listeners { http: None, grpc: Some(listener) };
-        let serving = server::run(listeners, self.node.log(), self.config.clone(), shutdown);
-        self.serving = Some((trigger, tokio::spawn(serving)));
+        let server = server::Server::new(self.node.log(), self.config.clone());
+        self.serving = Some(Server::start(server, listener));
     }
 
     /// Closes the port for clients.
     pub(crate) async fn hide(&mut self) {
-        let (trigger, serving) = self.serving.take().expect("it can be reached");
-        trigger.request();
-        serving.await.expect("no panic");
+        self.serving.take().expect("it can be reached").stop().await;
     }
 
     /// Opens the same port for clients again.
     pub(crate) fn show(&mut self) {
-        let socket = TcpSocket::new_v4().expect("a socket");
-        socket.set_reuseaddr(true).expect("an option");
-        socket.bind(self.address).expect("the same port");
-        self.serve(socket.listen(64).expect("a listener"));
+        self.serve(listen_at(self.address));
     }
 }

@@ -3,7 +3,6 @@
 //! limit.
 
 use std::collections::VecDeque;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,16 +11,14 @@ use futures_util::{StreamExt, stream};
 use http_body_util::Full;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use proglog::cluster::{NodeConfig, Timing};
-use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
-use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{
-    Appended, Batch, CommitLog, Durability, LocalLog, LocalLogConfig, NewRecord, Offset,
-};
+use proglog::log::LogConfig;
+use proglog::server::ServerConfig;
+use proglog::service::{Appended, Batch, CommitLog, Durability, LocalLogConfig, NewRecord, Offset};
 use proglog::wire::v1::{self, log_client::LogClient};
 use prost::Message;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 use tonic::Code;
@@ -29,6 +26,7 @@ use tonic::transport::Channel;
 
 use crate::docs::page::Page;
 use crate::docs::recording_log::{Asked, RecordingLog};
+use crate::in_process::{Server, defaults, local_log};
 use crate::nodes::Nodes;
 use crate::waiting::{PATIENCE, until};
 
@@ -53,42 +51,19 @@ fn limit_of(what: &str) -> usize {
     limits_of(what)[0]
 }
 
-/// A server with the default limits.
-struct Server {
-    http: SocketAddr,
-    grpc: SocketAddr,
-    _trigger: ShutdownTrigger,
+/// Starts a server with the default limits.
+fn start() -> (TempDir, Server) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = Arc::new(local_log(dir.path(), LogConfig::default()));
+    (dir, Server::of_log(log, defaults()))
+}
+
+fn start_recording() -> (UnboundedReceiver<Asked>, Server) {
+    let (asks, asked) = unbounded_channel();
+    (asked, Server::of_log(Arc::new(RecordingLog(asks)), defaults()))
 }
 
 impl Server {
-    async fn of(log: Arc<impl CommitLog>) -> Server {
-        let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let listeners = [bind().await, bind().await];
-        let [http, grpc] = listeners.each_ref().map(|it| it.local_addr().expect("an address"));
-        let [for_http, for_grpc] = listeners.map(Some);
-        let (trigger, shutdown) = server::shutdown();
-        let config = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
-        tokio::spawn(server::run(
-            Listeners { http: for_http, grpc: for_grpc },
-            log,
-            config,
-            shutdown,
-        ));
-        Server { http, grpc, _trigger: trigger }
-    }
-
-    async fn start() -> (TempDir, Server) {
-        let dir = tempfile::tempdir().expect("a directory");
-        let log = Log::open(dir.path(), LogConfig::default()).expect("a log");
-        let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
-        (dir, Server::of(Arc::new(log)).await)
-    }
-
-    async fn recording() -> (UnboundedReceiver<Asked>, Server) {
-        let (asks, asked) = unbounded_channel();
-        (asked, Server::of(Arc::new(RecordingLog(asks))).await)
-    }
-
     /// Sends bytes over HTTP, and returns the status of the response.
     async fn status(&self, request: &[u8]) -> String {
         let mut stream = TcpStream::connect(self.http).await.expect("connected");
@@ -108,7 +83,7 @@ impl Server {
     }
 
     async fn client(&self) -> LogClient<Channel> {
-        LogClient::connect(format!("http://{}", self.grpc)).await.expect("connected")
+        LogClient::connect(self.endpoint()).await.expect("connected")
     }
 
     async fn produce(&self, records: Vec<v1::Record>) -> Code {
@@ -139,7 +114,7 @@ fn lines(n_bytes: usize) -> Vec<u8> {
 
 #[tokio::test]
 async fn of_a_record() {
-    let (_dir, server) = Server::start().await;
+    let (_dir, server) = start();
     for (more, status, code) in AT_AND_OVER {
         let n_bytes = limit_of("a record") + more;
         assert_eq!(server.post("", RAW, &vec![7; n_bytes]).await, status);
@@ -150,7 +125,7 @@ async fn of_a_record() {
 #[tokio::test]
 #[ignore = "slow; .ci/run runs it"]
 async fn of_the_records_of_a_request() {
-    let (_dir, server) = Server::start().await;
+    let (_dir, server) = start();
     for (more, status, code) in AT_AND_OVER {
         let n_records = limit_of("records of one request") + more;
         let objects = vec![r#"{"text":""}"#; n_records];
@@ -171,7 +146,7 @@ async fn of_the_records_of_a_request() {
 #[tokio::test]
 #[ignore = "slow; .ci/run runs it"]
 async fn of_the_headers_of_all_records() {
-    let (_dir, server) = Server::start().await;
+    let (_dir, server) = start();
     let most = limit_of("headers of all records");
     for (more, status, code) in AT_AND_OVER {
         let counts = [most / 2, most - most / 2 + more];
@@ -189,7 +164,7 @@ async fn of_the_headers_of_all_records() {
 
 #[tokio::test]
 async fn of_a_body() {
-    let (_dir, server) = Server::start().await;
+    let (_dir, server) = start();
     let [most, around] = limits_of("body of a request")[..] else { panic!("two limits") };
     for (more, status, _) in AT_AND_OVER {
         assert_eq!(server.post("?split=lines", RAW, &lines(most + more)).await, status);
@@ -200,7 +175,7 @@ async fn of_a_body() {
 
 #[tokio::test]
 async fn of_the_header_of_a_request() {
-    let (_dir, server) = Server::start().await;
+    let (_dir, server) = start();
     let [n_bytes, n_fields] = limits_of("header of a request")[..] else { panic!("two limits") };
     let head = |fields: &str| format!("GET /livez HTTP/1.1\r\nHost: localhost\r\n{fields}\r\n");
     for (more, status) in [(0, "200"), (1, "431")] {
@@ -241,7 +216,7 @@ async fn check_health(server: &Server, header_bytes: usize, message: &[u8]) -> h
 
 #[tokio::test]
 async fn of_the_header_of_a_call() {
-    let (_dir, server) = Server::start().await;
+    let (_dir, server) = start();
     for (more, status) in [(0, 200), (1, 431)] {
         let response = check_health(&server, limit_of("header of a call") + more, b"").await;
         assert_eq!(response.status(), status);
@@ -250,7 +225,7 @@ async fn of_the_header_of_a_call() {
 
 #[tokio::test]
 async fn of_a_message() {
-    let (_dir, server) = Server::start().await;
+    let (_dir, server) = start();
     for (more, code) in [(0, Code::Ok), (1, Code::ResourceExhausted)] {
         let n_bytes = limit_of("message over gRPC") + more;
         let mut request = v1::ProduceBatchRequest {
@@ -308,7 +283,7 @@ fn of_appends_that_wait() {
 async fn of_calls_and_bytes_in_flight_on_a_connection() {
     const SETTINGS: u8 = 4;
     const WINDOW_UPDATE: u8 = 8;
-    let (_dir, server) = Server::start().await;
+    let (_dir, server) = start();
     let mut stream = TcpStream::connect(server.grpc).await.expect("connected");
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await.expect("sent");
     let number = |bytes: &[u8]| bytes.iter().fold(0, |sum, byte| sum << 8 | usize::from(*byte));
@@ -334,7 +309,7 @@ async fn of_calls_and_bytes_in_flight_on_a_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_the_batches_of_a_stream() {
-    let (mut asked, server) = Server::recording().await;
+    let (mut asked, server) = start_recording();
     let [n_batches, n_bytes] = limits_of("batches of one `ProduceStream`")[..] else {
         panic!("two")
     };
@@ -363,7 +338,7 @@ async fn of_the_batches_of_a_stream() {
 
 #[tokio::test]
 async fn of_what_a_stream_reads_at_a_time() {
-    let (mut asked, server) = Server::recording().await;
+    let (mut asked, server) = start_recording();
     let mut client = server.client().await;
     let mut scanned = async || match timeout(PATIENCE, asked.recv()).await {
         Ok(Some(Asked::Scan(limits))) => limits.max_bytes,

@@ -6,8 +6,9 @@ use proglog::wire::v1;
 use tonic::{Code, Status};
 
 use crate::grpc::support::{
-    Client, Server, fill, flip_a_bit, log_dir, produce, record, rejected, within_patience,
+    Client, Server, fill, log_dir, produce, record, rejected, within_patience,
 };
+use crate::health::scrub::flip;
 
 /// Returns all messages up to the end of the stream, and the status if it ended with an error.
 async fn messages(
@@ -34,7 +35,7 @@ fn offsets(messages: &[v1::ConsumeBatchResponse]) -> Vec<u64> {
 
 #[tokio::test]
 async fn a_range_is_read_in_messages_of_the_size_asked_for() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     fill(&mut client, 100).await;
     let request = v1::ConsumeBatchRequest { offset: 10, max_records: 7, ..Default::default() };
@@ -56,7 +57,7 @@ async fn a_range_is_read_in_messages_of_the_size_asked_for() {
 
 #[tokio::test]
 async fn a_message_keeps_to_its_bytes_but_holds_one_record_at_least() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     for n_bytes in [10, 3000, 10, 10] {
         client.produce(produce(&"x".repeat(n_bytes))).await.expect("appended");
@@ -70,7 +71,7 @@ async fn a_message_keeps_to_its_bytes_but_holds_one_record_at_least() {
 
 #[tokio::test]
 async fn a_batch_stream_that_follows_gets_what_comes_up_to_its_end() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     fill(&mut client, 3).await;
     let request = v1::ConsumeBatchRequest {
@@ -90,7 +91,7 @@ async fn a_batch_stream_that_follows_gets_what_comes_up_to_its_end() {
 
 /// Starts a server with ten records, the fifth of which is damaged.
 async fn damaged() -> Server {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     for number in 0..10 {
         client.produce(produce(&format!("record {number}"))).await.expect("appended");
@@ -99,8 +100,8 @@ async fn damaged() -> Server {
     let store = log_dir(&dir).join("0.store");
     let bytes = std::fs::read(&store).expect("a store");
     let at = bytes.windows(8).position(|window| window == b"record 4").expect("the record");
-    flip_a_bit(&store, at);
-    Server::of_dir(dir, LogConfig::default()).await
+    flip(&store, at);
+    Server::of_dir(dir, LogConfig::default())
 }
 
 #[tokio::test]
@@ -135,7 +136,7 @@ async fn damage_that_is_skipped_is_named() {
 async fn readers_of_a_removed_range_learn_the_valid_one() {
     let dir = tempfile::tempdir().expect("a directory");
     let config = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
-    let server = Server::of_dir(dir, config).await;
+    let server = Server::of_dir(dir, config);
     let mut client = server.client().await;
     for _ in 0..20 {
         let request =
@@ -154,8 +155,8 @@ async fn readers_of_a_removed_range_learn_the_valid_one() {
 #[tokio::test]
 async fn records_that_were_read_are_accepted_even_if_their_times_look_like_seconds() {
     use proglog::service::{Batch, CommitLog, NewRecord};
-    let source = Server::start().await;
-    let target = Server::start().await;
+    let source = Server::start();
+    let target = Server::start();
     let record = NewRecord { timestamp_us: Some(1_797_674_400), ..NewRecord::new("no clock") };
     let batch = Batch { records: vec![record; 2], expected_offset: None };
     source.log().await.append(batch).await.expect("appended");

@@ -26,13 +26,13 @@ fn watch_a_disk(server: &Server) -> Arc<AtomicU64> {
     };
     let watermarks = Some(Watermarks::new(95, 90).expect("valid marks"));
     let watch = DiskWatch { gauge: Box::new(gauge), watermarks, pause: Duration::from_millis(1) };
-    server.logs.watch_disk(watch).expect("a thread");
+    server.logs().watch_disk(watch).expect("a thread");
     used
 }
 
 #[tokio::test]
 async fn a_nearly_full_disk_is_told_and_passes() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     let used = watch_a_disk(&server);
     let mut health = HealthClient::new(server.channel().await);
@@ -64,7 +64,7 @@ async fn a_nearly_full_disk_is_told_and_passes() {
 async fn a_stream_whose_records_are_removed_is_told_the_range_and_gets_none_cut() {
     const N_RECORDS: u64 = 60;
     let config = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
-    let server = Server::of_dir(tempfile::tempdir().expect("a directory"), config).await;
+    let server = Server::of_dir(tempfile::tempdir().expect("a directory"), config);
     let mut client = server.client().await;
     // The value is larger than what can be on its way to a client that doesn't read.
     let value = "x".repeat(200_000);

@@ -4,15 +4,12 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use hyper::Uri;
-use proglog::log::{Log, LogConfig};
-use proglog::server::{self, Listeners, ServerConfig};
-use proglog::service::{LocalLog, LocalLogConfig, ProgressNote, StartingLog};
+use proglog::log::LogConfig;
+use proglog::service::{LocalLog, ProgressNote, StartingLog};
 use proglog::wire::v1;
 use proglog::wire::v1::log_client::LogClient;
-use tokio::net::TcpListener;
 use tonic::Code;
 use tonic::codec::CompressionEncoding;
-use tonic::transport::Endpoint;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
@@ -22,6 +19,7 @@ use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
 use crate::grpc::support::{Server, produce, within_patience};
+use crate::in_process::{self, defaults, local_log};
 
 fn asking(service: &str) -> HealthCheckRequest {
     HealthCheckRequest { service: service.to_owned() }
@@ -29,7 +27,7 @@ fn asking(service: &str) -> HealthCheckRequest {
 
 #[tokio::test]
 async fn health_follows_the_log_and_the_server() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut health = HealthClient::new(server.channel().await);
     for service in ["", "log.v1.Log", "log.v1.Logs"] {
         let response = health.check(asking(service)).await.expect("checked").into_inner();
@@ -42,7 +40,7 @@ async fn health_follows_the_log_and_the_server() {
         within_patience(watching.next()).await.expect("a status").expect("a status").status()
     };
     assert_eq!(next().await, ServingStatus::Serving);
-    server.logs.close().await.expect("closed");
+    server.logs().close().await.expect("closed");
     assert_eq!(next().await, ServingStatus::NotServing);
     let closed = health.check(asking("")).await.expect("checked").into_inner();
     assert_eq!(closed.status(), ServingStatus::NotServing);
@@ -52,7 +50,7 @@ async fn health_follows_the_log_and_the_server() {
 
 #[tokio::test]
 async fn reflection_names_the_services() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut reflection = ServerReflectionClient::new(server.channel().await);
     let request = ServerReflectionRequest {
         host: String::new(),
@@ -71,7 +69,7 @@ async fn reflection_names_the_services() {
 
 #[tokio::test]
 async fn reflection_describes_the_details_of_errors_and_what_they_import() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut reflection = ServerReflectionClient::new(server.channel().await);
     let names = ["rpc.ErrorInfo", "rpc.LocalizedMessage", "rpc.RetryInfo", "protobuf.Duration"];
     for name in names {
@@ -88,7 +86,7 @@ async fn reflection_describes_the_details_of_errors_and_what_they_import() {
 
 #[tokio::test]
 async fn responses_are_compressed_for_those_who_compress() {
-    let server = Server::start().await;
+    let server = Server::start();
     let gzip = CompressionEncoding::Gzip;
     let mut client = server.client().await.send_compressed(gzip).accept_compressed(gzip);
     let value = "again and again ".repeat(1000);
@@ -108,7 +106,7 @@ async fn responses_are_compressed_for_those_who_compress() {
 
 #[tokio::test]
 async fn an_unknown_method_is_unimplemented() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = tonic::client::Grpc::new(server.channel().await);
     let codec = tonic_prost::ProstCodec::<v1::ConsumeRequest, v1::ConsumeResponse>::default();
     for path in ["/log.v1.Log/Nothing", "/log.v2.Log/Consume"] {
@@ -126,14 +124,8 @@ async fn health_and_calls_wait_for_a_log_that_is_being_recovered() {
     let dir = tempfile::tempdir().expect("a directory");
     let config = LogConfig::default();
     let log = Arc::new(StartingLog::<LocalLog>::new(&config, ProgressNote::default()));
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let address = format!("http://{}", listener.local_addr().expect("an address"));
-    let (trigger, shutdown) = server::shutdown();
-    let listeners = Listeners { grpc: Some(listener), ..Listeners::default() };
-    let limits = ServerConfig::for_records_of(config.max_record_bytes);
-    let running = tokio::spawn(server::run(listeners, Arc::clone(&log), limits, shutdown));
-    let channel = Endpoint::from_shared(address).expect("an address").connect().await;
-    let channel = channel.expect("connected");
+    let server = in_process::Server::of_log(Arc::clone(&log), defaults());
+    let channel = server.endpoint().connect().await.expect("connected");
     let mut health = HealthClient::new(channel.clone());
     let mut watching = health.watch(asking("")).await.expect("watching").into_inner();
     let mut next = async || {
@@ -144,13 +136,10 @@ async fn health_and_calls_wait_for_a_log_that_is_being_recovered() {
     let request = v1::ConsumeBatchRequest { offset: 7, ..v1::ConsumeBatchRequest::default() };
     let rejected = client.consume_batch(request).await.expect_err("it isn't open");
     assert_eq!(rejected.code(), Code::Unavailable, "{rejected}");
-    let opened = Log::open(dir.path(), config).expect("a log");
-    let opened = LocalLog::start(opened, &LocalLogConfig::default()).expect("a storage thread");
-    assert!(log.open(opened).is_ok(), "it is the first");
+    assert!(log.open(local_log(dir.path(), config)).is_ok(), "it is the first");
     assert_eq!(next().await, ServingStatus::Serving);
     let appended = client.produce(produce("value")).await.expect("appended").into_inner();
     assert_eq!(appended.offset, 0);
     drop((watching, client, health));
-    trigger.request();
-    within_patience(running).await.expect("the server ends well");
+    within_patience(server.stop()).await;
 }

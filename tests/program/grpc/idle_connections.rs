@@ -10,10 +10,10 @@ use proglog::wire::v1;
 use crate::grpc::support::{Client, Server, produce, within_patience};
 
 /// Starts a server that takes `max_connections`, and closes idle ones soon.
-async fn server_with(max_connections: usize) -> Server {
+fn server_with(max_connections: usize) -> Server {
     let idle_timeout = Duration::from_millis(100);
     let limits = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
-    Server::with_limits(ServerConfig { max_connections, idle_timeout, ..limits }).await
+    Server::with_limits(ServerConfig { max_connections, idle_timeout, ..limits })
 }
 
 async fn append(client: &mut Client) -> u64 {
@@ -23,7 +23,7 @@ async fn append(client: &mut Client) -> u64 {
 
 #[tokio::test]
 async fn an_idle_connection_yields_its_slot_and_its_client_reconnects() {
-    let server = server_with(1).await;
+    let server = server_with(1);
     let mut clients = [server.client().await, server.client().await];
     for round in 0..3 {
         for (number, client) in clients.iter_mut().enumerate() {
@@ -35,7 +35,7 @@ async fn an_idle_connection_yields_its_slot_and_its_client_reconnects() {
 
 #[tokio::test]
 async fn an_open_call_keeps_its_connection() {
-    let server = server_with(2).await;
+    let server = server_with(2);
     let mut reader = server.client().await;
     let followed = reader.consume_stream(v1::ConsumeRequest { offset: 0 }).await;
     let mut followed = followed.expect("a stream").into_inner();

@@ -19,7 +19,7 @@ use crate::grpc::support::{Server, produce, rejected, within_patience};
 #[tokio::test]
 async fn tailing_readers_leave_capacity_for_other_calls_of_their_channel() {
     let limits = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
-    let server = Server::with_limits(ServerConfig { max_concurrent_streams: 2, ..limits }).await;
+    let server = Server::with_limits(ServerConfig { max_concurrent_streams: 2, ..limits });
     let client = server.client().await;
     let follow = async || client.clone().consume_stream(v1::ConsumeRequest { offset: 0 }).await;
     let mut readers = Vec::new();
@@ -46,11 +46,11 @@ async fn tailing_readers_leave_capacity_for_other_calls_of_their_channel() {
 
 /// Makes a call with a `grpc-timeout` that the client itself ignores, and returns the status at its end.
 async fn status_after(server: &Server, method: &str, timeout: &str) -> String {
-    let stream = tokio::net::TcpStream::connect(&server.address).await.expect("connected");
+    let stream = tokio::net::TcpStream::connect(server.grpc).await.expect("connected");
     let connection = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
     let (mut requests, connection) = connection.expect("a connection");
     tokio::spawn(connection);
-    let request = hyper::Request::post(format!("http://{}/log.v1.Log/{method}", server.address))
+    let request = hyper::Request::post(format!("http://{}/log.v1.Log/{method}", server.grpc))
         .header("content-type", "application/grpc")
         .header("grpc-timeout", timeout)
         .body(Full::new(Bytes::from_static(b"\0\0\0\0\0")));
@@ -63,7 +63,7 @@ async fn status_after(server: &Server, method: &str, timeout: &str) -> String {
 
 #[tokio::test]
 async fn a_call_ends_with_the_time_that_its_caller_gave() {
-    let server = Server::start().await;
+    let server = Server::start();
     assert_eq!(status_after(&server, "ConsumeStream", "50m").await, "4", "it waited for a record");
     assert_eq!(status_after(&server, "GetLog", "1H").await, "0");
     assert_eq!(status_after(&server, "GetLog", "soon").await, "3");
@@ -72,7 +72,7 @@ async fn a_call_ends_with_the_time_that_its_caller_gave() {
 
 #[tokio::test]
 async fn what_the_default_limit_lets_in_can_be_read_by_default() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = LogClient::new(server.channel().await);
     let key = Bytes::from_static(b"key");
     let headers = vec![v1::Header { name: "name".into(), value: "value".into() }; 1000];
@@ -105,10 +105,10 @@ async fn what_the_default_limit_lets_in_can_be_read_by_default() {
 async fn records_of_a_former_limit_stay_readable() {
     let dir = tempfile::tempdir().expect("a directory");
     let former = LogConfig { max_record_bytes: 4 << 20, ..LogConfig::default() };
-    let server = Server::of_dir(dir, former).await;
+    let server = Server::of_dir(dir, former);
     let value = "x".repeat(4 << 20);
     server.client().await.produce(produce(&value)).await.expect("appended");
-    let server = Server::of_dir(server.stop().await, LogConfig::default()).await;
+    let server = Server::of_dir(server.stop().await, LogConfig::default());
     let read = server.client().await.consume(v1::ConsumeRequest { offset: 0 }).await.expect("read");
     assert_eq!(read.into_inner().record.expect("a record").value.len(), value.len());
     server.stop().await;
@@ -117,10 +117,9 @@ async fn records_of_a_former_limit_stay_readable() {
 #[tokio::test]
 async fn a_busy_channel_makes_way_for_another_one() {
     let limits = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
-    let server =
-        Server::with_limits(ServerConfig { max_connections_per_address: 1, ..limits }).await;
+    let server = Server::with_limits(ServerConfig { max_connections_per_address: 1, ..limits });
     let mut busy = server.client().await;
-    let channel = server.lazy_channel();
+    let channel = server.endpoint().connect_lazy();
     busy.produce(produce("x")).await.expect("appended");
     let other = async {
         let mut client = LogClient::new(channel);

@@ -12,7 +12,7 @@ use crate::serving::Serving;
 
 #[tokio::test]
 async fn a_record_comes_back_whole() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     let header = v1::Header { name: "name".to_owned(), value: b"\xFF".as_slice().into() };
     let sent = v1::Record {
@@ -34,7 +34,7 @@ async fn a_record_comes_back_whole() {
 
 #[tokio::test]
 async fn a_time_in_another_unit_than_its_field_says_is_rejected() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     let in_seconds = v1::Record { timestamp_us: 1_797_674_400, ..record("x") };
     let request = v1::ProduceRequest { record: Some(in_seconds), expected_offset: None };
@@ -46,7 +46,7 @@ async fn a_time_in_another_unit_than_its_field_says_is_rejected() {
 
 #[tokio::test]
 async fn rejections_have_a_code_a_reason_and_numbers() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     client.produce(produce("one")).await.expect("appended");
 
@@ -97,7 +97,7 @@ async fn rejections_have_a_code_a_reason_and_numbers() {
 
 #[tokio::test]
 async fn a_record_at_the_limit_is_taken_and_one_above_is_not() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     let of_bytes = |n: usize| v1::ProduceRequest {
         record: Some(v1::Record { value: vec![7; n].into(), ..v1::Record::default() }),
@@ -116,7 +116,7 @@ async fn a_record_at_the_limit_is_taken_and_one_above_is_not() {
 
 #[tokio::test]
 async fn the_log_and_its_server_tell_of_themselves() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     let empty =
         client.get_log(v1::GetLogRequest::default()).await.expect("a response").into_inner();
@@ -137,7 +137,7 @@ async fn the_log_and_its_server_tell_of_themselves() {
 
     let servers = client.get_servers(v1::GetServersRequest {}).await.expect("a list").into_inner();
     let [this] = servers.servers.as_slice() else { panic!("one server: {servers:?}") };
-    assert_eq!((&this.rpc_addr, this.is_leader), (&server.address, true));
+    assert_eq!((&this.rpc_addr, this.is_leader), (&server.grpc.to_string(), true));
     server.stop().await;
 }
 

@@ -19,8 +19,8 @@ const N_STREAMS: usize = 3;
 
 #[tokio::test]
 async fn streams_that_are_ahead_of_the_server_keep_their_connection() {
-    let server = Server::start().await;
-    let stream = TokioIo::new(TcpStream::connect(&server.address).await.expect("connected"));
+    let server = Server::start();
+    let stream = TokioIo::new(TcpStream::connect(server.grpc).await.expect("connected"));
     let mut client = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
     // The server soon has to stop reading, since its acknowledgements aren't taken.
     client.initial_stream_window_size(1000).initial_connection_window_size(64 << 20);

@@ -31,7 +31,7 @@ fn expecting(value: &str, offset: u64) -> v1::ProduceRequest {
 
 #[tokio::test]
 async fn appends_are_acknowledged_in_order() {
-    let server = Server::start().await;
+    let server = Server::start();
     let requests = (0..5000).map(|number| produce(&number.to_string())).collect();
     let (offsets, end) = produced(&server, requests).await;
     assert!(end.is_none(), "{end:?}");
@@ -45,7 +45,7 @@ async fn appends_are_acknowledged_in_order() {
 
 #[tokio::test]
 async fn an_append_is_acknowledged_before_the_next_one_is_sent() {
-    let server = Server::start().await;
+    let server = Server::start();
     let (sender, requests) = tokio::sync::mpsc::channel(1);
     let requests = stream::unfold(requests, async |mut requests| {
         requests.recv().await.map(|request| (request, requests))
@@ -78,7 +78,7 @@ async fn nothing_after_a_rejected_append_is_appended() {
         (without_record, Code::InvalidArgument, "MISSING_RECORD"),
         (expecting("x", 99), Code::FailedPrecondition, "OFFSET_MISMATCH"),
     ] {
-        let server = Server::start().await;
+        let server = Server::start();
         let mut requests = vec![produce("before"); 10];
         requests.push(bad);
         requests.extend(vec![produce("after"); 10]);
@@ -92,7 +92,7 @@ async fn nothing_after_a_rejected_append_is_appended() {
 
 #[tokio::test]
 async fn conditions_that_hold_one_after_the_other_are_met() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut requests: Vec<_> = (0..100).map(|offset| expecting("x", offset)).collect();
     requests.extend([produce("y"), produce("y"), expecting("x", 102), produce("y")]);
     let (offsets, end) = produced(&server, requests).await;
@@ -103,7 +103,7 @@ async fn conditions_that_hold_one_after_the_other_are_met() {
 
 #[tokio::test]
 async fn a_stream_waits_for_records_and_for_its_first_offset() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     fill(&mut client, 2).await;
     let mut ahead =
@@ -123,7 +123,7 @@ async fn a_stream_waits_for_records_and_for_its_first_offset() {
 
 #[tokio::test]
 async fn streams_end_when_the_server_is_asked_to_stop() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     let reading = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await.expect("a stream");
     let appending = client.produce_stream(stream::pending()).await.expect("a stream");
@@ -139,13 +139,13 @@ async fn streams_end_when_the_server_is_asked_to_stop() {
 
 #[tokio::test]
 async fn a_client_that_goes_away_ends_its_streams() {
-    let server = Server::start().await;
+    let server = Server::start();
     let mut client = server.client().await;
     let reading = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await.expect("a stream");
     let appending = client.produce_stream(stream::pending()).await.expect("a stream");
     // The server, its connections and its streams hold references to the log.
     drop((reading, appending, client));
-    let log = std::sync::Arc::downgrade(&server.logs);
+    let log = std::sync::Arc::downgrade(server.logs());
     let _dir = server.stop().await;
     within_patience(async {
         while log.strong_count() > 0 {

@@ -1,76 +1,63 @@
 //! A server in this process, and a client generated from the messages.
 
 use std::future::Future;
-use std::path::Path;
-use std::sync::Arc;
+use std::ops::Deref;
 
-use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig, LogName};
-use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{CommitLog, LocalLogSet, LocalLogSetConfig};
+use proglog::log::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogName};
+use proglog::server::ServerConfig;
+use proglog::service::CommitLog;
 use proglog::wire::v1;
 use proglog::wire::v1::log_client::LogClient;
 use tempfile::TempDir;
-use tokio::net::TcpListener;
-use tokio::task::JoinHandle;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
+use crate::in_process;
 use crate::waiting::SHORT_PATIENCE;
 
 pub(crate) type Client = LogClient<Channel>;
 
 /// A running server with a log in a directory of its own.
 pub(crate) struct Server {
-    pub(crate) dir: TempDir,
-    pub(crate) address: String,
-    pub(crate) logs: Arc<LocalLogSet>,
-    trigger: ShutdownTrigger,
-    running: JoinHandle<()>,
+    running: in_process::Server,
+    dir: TempDir,
+}
+
+impl Deref for Server {
+    type Target = in_process::Server;
+
+    fn deref(&self) -> &in_process::Server {
+        &self.running
+    }
 }
 
 impl Server {
-    pub(crate) async fn start() -> Server {
-        Server::of_dir(tempfile::tempdir().expect("a directory"), LogConfig::default()).await
+    pub(crate) fn start() -> Server {
+        Server::of_dir(tempfile::tempdir().expect("a directory"), LogConfig::default())
     }
 
-    pub(crate) async fn of_dir(dir: TempDir, config: LogConfig) -> Server {
+    pub(crate) fn of_dir(dir: TempDir, config: LogConfig) -> Server {
         let limits = ServerConfig::for_records_of(config.max_record_bytes);
-        Server::with(dir, config, limits).await
+        Server::with(dir, config, limits)
     }
 
-    pub(crate) async fn with_limits(limits: ServerConfig) -> Server {
+    pub(crate) fn with_limits(limits: ServerConfig) -> Server {
         let dir = tempfile::tempdir().expect("a directory");
-        Server::with(dir, LogConfig::default(), limits).await
+        Server::with(dir, LogConfig::default(), limits)
     }
 
-    async fn with(dir: TempDir, config: LogConfig, limits: ServerConfig) -> Server {
-        let log = Log::open(&log_dir(&dir), config).expect("a log");
-        let logs = LocalLogSet::start(log, LocalLogSetConfig::default(), None);
-        let logs = Arc::new(logs.expect("storage threads"));
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = listener.local_addr().expect("an address").to_string();
-        let (trigger, shutdown) = server::shutdown();
-        let listeners = Listeners { grpc: Some(listener), ..Listeners::default() };
-        let server = server::Server::for_logs(Arc::clone(&logs), limits);
-        let running = tokio::spawn(server.run(listeners, shutdown));
-        Server { dir, address, logs, trigger, running }
+    fn with(dir: TempDir, config: LogConfig, limits: ServerConfig) -> Server {
+        Server { running: in_process::Server::of_dir(&log_dir(&dir), config, limits), dir }
     }
 
     /// Returns the default log.
     pub(crate) async fn log(&self) -> impl CommitLog + use<> {
-        self.logs.get(&LogName::default(), None).await.expect("the default log")
+        self.logs().get(&LogName::default(), None).await.expect("the default log")
     }
 
     pub(crate) async fn channel(&self) -> Channel {
-        let endpoint = Endpoint::from_shared(format!("http://{}", self.address));
-        endpoint.expect("an address").connect().await.expect("connected")
-    }
-
-    /// Returns a channel that connects with its first call.
-    pub(crate) fn lazy_channel(&self) -> Channel {
-        let endpoint = Endpoint::from_shared(format!("http://{}", self.address));
-        endpoint.expect("an address").connect_lazy()
+        self.endpoint().connect().await.expect("connected")
     }
 
     pub(crate) async fn client(&self) -> Client {
@@ -83,15 +70,9 @@ impl Server {
         log.expect("a response").into_inner().next_offset
     }
 
-    pub(crate) fn ask_to_stop(&self) {
-        self.trigger.request();
-    }
-
     /// Stops the server, closes the log, and returns the directory.
     pub(crate) async fn stop(self) -> TempDir {
-        self.trigger.request();
-        within_patience(self.running).await.expect("the server ends well");
-        within_patience(self.logs.close()).await.expect("the logs close");
+        within_patience(self.running.stop()).await;
         self.dir
     }
 }
@@ -130,13 +111,6 @@ pub(crate) fn rejected(
     let info = status.get_details_error_info().expect("details");
     assert_eq!((info.reason.as_str(), info.domain.as_str()), (reason, "proglog"), "{status:?}");
     info.metadata
-}
-
-/// Flips one bit of a file.
-pub(crate) fn flip_a_bit(path: &Path, position: usize) {
-    let mut bytes = std::fs::read(path).expect("a file");
-    bytes[position] ^= 1;
-    std::fs::write(path, bytes).expect("written");
 }
 
 /// The longest record that a server takes by default.

@@ -16,7 +16,7 @@ pub(super) const OFTEN: &str = "--scrub-interval=1s";
 pub(super) const NEVER: &str = "--scrub-interval=off";
 
 /// Flips one bit in place. A second call mends it.
-pub(super) fn flip(store: &Path, position: usize) {
+pub(crate) fn flip(store: &Path, position: usize) {
     let byte = fs::read(store).expect("a store")[position];
     let file = File::options().write(true).open(store).expect("a store");
     file.write_all_at(&[byte ^ 1], position as u64).expect("written");

@@ -69,7 +69,7 @@ fn damage_aborts_a_response_after_the_records_before_it() {
     let (_dir, server) = with_damage();
     for version in VERSIONS {
         for accept in [NDJSON, EVENTS] {
-            let (seen, ended) = rest(ask(server.address, "/v1/records", accept, version));
+            let (seen, ended) = rest(ask(server.http, "/v1/records", accept, version));
             let error = ended.expect_err("it is aborted");
             assert_eq!(error.kind(), ErrorKind::ConnectionReset, "{accept} {version}");
             let seen = String::from_utf8(seen).expect("text");
@@ -86,7 +86,7 @@ fn all_records_before_the_damage_come_however_many_there_are() {
     flip_a_bit(dir.path(), b"the last");
     let server = Server::of_dir(dir.path());
     for version in VERSIONS {
-        let (seen, ended) = rest(ask(server.address, "/v1/records", NDJSON, version));
+        let (seen, ended) = rest(ask(server.http, "/v1/records", NDJSON, version));
         assert_eq!(ended.expect_err("it is aborted").kind(), ErrorKind::ConnectionReset);
         let n_lines = seen.split(|byte| *byte == b'\n').filter(|line| line.len() > VALUE_BYTES);
         assert_eq!(n_lines.count(), N_VALUES, "{version}");
@@ -100,7 +100,7 @@ fn a_server_that_stops_breaks_off_what_is_not_taken_in_time() {
     for version in VERSIONS {
         let config = ServerConfig { grace: Duration::from_millis(100), ..defaults() };
         let server = Server::with_limits(dir.path(), LogConfig::default(), config);
-        let client = ask_and_stop(server.address, version);
+        let client = ask_and_stop(server.http, version);
         server.stop();
         assert_reset(client, version);
     }
@@ -112,7 +112,7 @@ fn a_server_that_stops_breaks_off_events_that_were_to_end_by_themselves() {
         let dir = tempfile::tempdir().expect("a directory");
         let server = Server::of_dir(dir.path());
         server.append_lines("{\"text\":\"one\"}");
-        let mut events = ask(server.address, &format!("/v1/records?{query}"), EVENTS, VERSIONS[0]);
+        let mut events = ask(server.http, &format!("/v1/records?{query}"), EVENTS, VERSIONS[0]);
         let mut begun = [0; 12];
         events.read_exact(&mut begun).expect("a response");
         assert_eq!(&begun[9..], b"200");
@@ -136,7 +136,7 @@ fn a_server_that_is_killed_aborts_its_responses() {
 fn a_reader_that_is_overtaken_by_a_truncation_gets_a_reset() {
     let dir = much(LogConfig { segment_bytes: VALUE_BYTES as u64, ..LogConfig::default() });
     let server = Server::of_dir(dir.path());
-    let clients = VERSIONS.map(|version| ask_and_stop(server.address, version));
+    let clients = VERSIONS.map(|version| ask_and_stop(server.http, version));
     let before = format!("{{\"before\":{}}}", N_VALUES - 1);
     let headers = [("Content-Type", JSON)];
     let truncated = server.send_with("POST", "/v1/log/truncate", &headers, before);
@@ -154,7 +154,7 @@ fn a_stalled_reader_gets_a_reset() {
     let config = ServerConfig { write_stall_timeout, max_connections: 1, ..defaults() };
     let server = Server::with_limits(dir.path(), LogConfig::default(), config);
     for version in VERSIONS {
-        let client = ask_and_stop(server.address, version);
+        let client = ask_and_stop(server.http, version);
         assert_eq!(server.send("GET", "/livez", "").status, 200, "its connection is free again");
         assert_reset(client, version);
     }
@@ -167,13 +167,13 @@ fn a_complete_response_ends_without_a_reset() {
     let dir = much(LogConfig::default());
     let server = Server::of_dir(dir.path());
     for version in VERSIONS {
-        let (seen, ended) = rest(ask(server.address, "/v1/records", NDJSON, version));
+        let (seen, ended) = rest(ask(server.http, "/v1/records", NDJSON, version));
         ended.expect("the end of the connection");
         assert!(seen.len() > N_VALUES * VALUE_BYTES, "{version}");
     }
     let path = "/v1/records?offset=end";
     let followers = VERSIONS.map(|version| {
-        let mut follower = ask(server.address, path, EVENTS, version);
+        let mut follower = ask(server.http, path, EVENTS, version);
         follower.read_exact(&mut [0; 12]).expect("a response");
         follower
     });

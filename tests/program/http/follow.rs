@@ -99,7 +99,7 @@ fn a_shutdown_completes_long_polls_at_once() {
     waiting.write([request_with("GET", "/livez", &[], b""), long_poll].concat());
     assert_eq!(waiting.response("GET").status, 200);
     assert!(waiting.is_silent());
-    server.trigger.request();
+    server.ask_to_stop();
     assert_eq!(waiting.response("GET").text(), "{\"records\":[],\"next_offset\":0}\n");
     assert!(waiting.until_closed().is_empty());
     server.stop();
@@ -269,7 +269,7 @@ fn a_shutdown_ends_event_streams_as_whole_ones() {
     for client in &mut clients {
         assert_eq!(events(client, 1), event(0, "a"));
     }
-    server.trigger.request();
+    server.ask_to_stop();
     for client in &mut clients {
         assert_eq!(client.try_chunk().expect("the mark of the end"), None);
         assert!(client.until_closed().is_empty());

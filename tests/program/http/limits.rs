@@ -61,7 +61,7 @@ fn a_response_is_completed_although_it_takes_longer_than_the_idle_timeout() {
     let (_dir, server) = server_with(ServerConfig { idle_timeout: SOON, ..defaults() });
     // In JSON that is more than the socket buffers hold.
     assert_eq!(server.send("POST", "/v1/records", "\"".repeat(4_000_000)).status, 201);
-    let mut slow = std::net::TcpStream::connect(server.address).expect("connected");
+    let mut slow = std::net::TcpStream::connect(server.http).expect("connected");
     let head = b"GET /v1/records HTTP/1.1\r\nHost: localhost\r\nAccept: application/json\r\n\r\n";
     slow.write_all(head).and_then(|()| slow.read_exact(&mut [0])).expect("a response");
     // Each of these lasts for the idle timeout.
@@ -84,7 +84,7 @@ fn connect_from(host: [u8; 4], server: &Server) -> std::net::TcpStream {
     use rustix::net::{AddressFamily, SocketAddrV4, SocketType, bind, connect, socket};
     let socket = socket(AddressFamily::INET, SocketType::STREAM, None).expect("a socket");
     bind(&socket, &SocketAddrV4::new(host.into(), 0)).expect("an address");
-    connect(&socket, &server.address).expect("connected");
+    connect(&socket, &server.http).expect("connected");
     socket.into()
 }
 

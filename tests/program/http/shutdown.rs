@@ -20,7 +20,7 @@ fn start_append(server: &Server, body: &str) -> Client {
 }
 
 fn until_refused(server: &Server) {
-    while TcpStream::connect(server.address).is_ok() {
+    while TcpStream::connect(server.http).is_ok() {
         thread::yield_now();
     }
 }
@@ -31,7 +31,7 @@ fn a_request_in_flight_is_finished_and_kept() {
     let server = Server::of_dir(dir.path());
     let body = produce_body("QQ==");
     let mut client = start_append(&server, &body);
-    server.trigger.request();
+    server.ask_to_stop();
     until_refused(&server);
     client.write(&body);
     let response = client.response("POST");

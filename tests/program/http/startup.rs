@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use proglog::log::{Log, LogConfig, LogError};
+use proglog::log::{LogConfig, LogError};
 use proglog::service::{
-    CommitLog, LocalLog, LocalLogConfig, Offset, ProgressNote, RecoveryProgress, ServiceError,
-    StartingLog, observer,
+    CommitLog, LocalLog, Offset, ProgressNote, RecoveryProgress, ServiceError, StartingLog,
+    observer,
 };
 use proglog::telemetry::Metrics;
 
 use crate::http::fake_log::Fake;
 use crate::http::support::{EVENTS, Server, defaults, produce_body, request_with};
+use crate::in_process::local_log;
 
 const REQUESTS: [(&str, &str); 6] = [
     ("GET", "/v1/log"),
@@ -58,9 +59,7 @@ fn once_the_log_is_open_it_is_asked_on_the_same_connection() {
     let server = Server::over_shared(Arc::clone(&log), defaults());
     let mut client = server.connect();
     client.send("GET", "/startupz", "").problem(503, "starting");
-    let opened = Log::open(dir.path(), config).expect("a log");
-    let opened = LocalLog::start(opened, &LocalLogConfig::default()).expect("a storage thread");
-    assert!(log.open(opened).is_ok(), "it is the first");
+    assert!(log.open(local_log(dir.path(), config)).is_ok(), "it is the first");
     assert_eq!(client.send("GET", "/startupz", "").status, 200);
     let response = client.send("POST", "/", produce_body("QQ=="));
     assert_eq!(response.status, 200, "{}", response.text());
@@ -85,9 +84,7 @@ fn an_event_stream_waits_for_the_log_and_then_continues() {
     };
     let mut all = follow("");
     let mut beyond = follow("?offset=7");
-    let opened = Log::open(dir.path(), config).expect("a log");
-    let opened = LocalLog::start(opened, &LocalLogConfig::default()).expect("a storage thread");
-    assert!(log.open(opened).is_ok(), "it is the first");
+    assert!(log.open(local_log(dir.path(), config)).is_ok(), "it is the first");
     let place = all.try_chunk().expect("a chunk").expect("it continues");
     assert_eq!(place, b"id: -1\n\n", "where it stands");
     server.append_lines("{\"text\":\"first\"}");
@@ -124,7 +121,7 @@ fn an_event_stream_that_waits_for_the_log_ends_with_the_server() {
     client.write(request_with("GET", "/v1/records", &[("Accept", EVENTS)], b""));
     assert_eq!(client.try_head().expect("a response").status, 200);
     client.try_chunk().expect("a chunk").expect("a comment");
-    server.trigger.request();
+    server.ask_to_stop();
     assert_eq!(client.try_chunk().expect("the mark of the end"), None);
     server.stop();
 }

@@ -1,37 +1,36 @@
 //! A server in this process, and the requests that most tests send.
 
-use std::net::SocketAddr;
+use std::ops::Deref;
 use std::path::Path;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
+use std::sync::Arc;
 
-use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
-use proglog::server::{self, Listeners, ServerConfig, Shutdown, ShutdownTrigger};
-use proglog::service::{CommitLog, LocalLogSet, LocalLogSetConfig};
-use tokio::net::TcpListener;
+use proglog::log::LogConfig;
+use proglog::server::ServerConfig;
+use proglog::service::CommitLog;
 use tokio::runtime::Runtime;
-
-use crate::waiting::PATIENCE;
 
 pub(crate) use crate::http::client::{Client, Response, request, request_with};
 pub(crate) use crate::http::fake_log::Fake;
+use crate::in_process;
+pub(crate) use crate::in_process::defaults;
 
 pub(crate) const NDJSON: &str = "application/x-ndjson";
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const EVENTS: &str = "text/event-stream";
 pub(crate) const BYTES: &str = "application/octet-stream";
 
-pub(crate) fn defaults() -> ServerConfig {
-    ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES)
+/// A server with a runtime of its own, since these tests block.
+pub(crate) struct Server {
+    running: in_process::Server,
+    runtime: Runtime,
 }
 
-/// A running server.
-pub(crate) struct Server {
-    pub(crate) address: SocketAddr,
-    pub(crate) trigger: ShutdownTrigger,
-    stopped: Mutex<mpsc::Receiver<()>>,
-    thread: JoinHandle<()>,
+impl Deref for Server {
+    type Target = in_process::Server;
+
+    fn deref(&self) -> &in_process::Server {
+        &self.running
+    }
 }
 
 impl Server {
@@ -42,42 +41,26 @@ impl Server {
 
     /// Serves the log in `dir` with these configurations.
     pub(crate) fn with_limits(dir: &Path, log: LogConfig, config: ServerConfig) -> Server {
-        let log = Log::open(dir, log).expect("the log opens");
-        let logs = LocalLogSet::start(log, LocalLogSetConfig::default(), None);
-        let logs = Arc::new(logs.expect("storage threads"));
-        Server::start(async move |listeners, shutdown| {
-            server::Server::for_logs(Arc::clone(&logs), config).run(listeners, shutdown).await;
-            logs.close().await.expect("the logs close");
-        })
+        Server::start(|| in_process::Server::of_dir(dir, log, config))
     }
 
-    /// Serves a single log, such as a fake one. `serve` doesn't take this path.
+    /// Serves a single log, such as a fake one.
     pub(crate) fn over(log: impl CommitLog, config: ServerConfig) -> Server {
         Server::over_shared(Arc::new(log), config)
     }
 
     /// Serves a log that the test keeps using.
     pub(crate) fn over_shared(log: Arc<impl CommitLog>, config: ServerConfig) -> Server {
-        Server::start(async move |listeners, shutdown| {
-            server::run(listeners, log, config, shutdown).await;
-        })
+        Server::start(|| in_process::Server::of_log(log, config))
     }
 
-    fn start(serve: impl AsyncFnOnce(Listeners, Shutdown) + Send + 'static) -> Server {
+    fn start(serve: impl FnOnce() -> in_process::Server) -> Server {
         let runtime = Runtime::new().expect("a runtime");
-        let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
-        let address = listener.local_addr().expect("an address");
-        let (trigger, shutdown) = server::shutdown();
-        let (stopping, stopped) = mpsc::channel();
-        let thread = thread::spawn(move || {
-            runtime.block_on(serve(Listeners { http: Some(listener), grpc: None }, shutdown));
-            drop(stopping);
-        });
-        Server { address, trigger, stopped: Mutex::new(stopped), thread }
+        Server { running: runtime.block_on(async { serve() }), runtime }
     }
 
     pub(crate) fn connect(&self) -> Client {
-        Client::connect(self.address)
+        Client::connect(self.http)
     }
 
     /// Sends a request on a new connection.
@@ -117,10 +100,7 @@ impl Server {
 
     /// Stops the server as a signal would, and waits until the log is closed.
     pub(crate) fn stop(self) {
-        self.trigger.request();
-        let stopped = self.stopped.lock().expect("no panic").recv_timeout(PATIENCE);
-        assert_eq!(stopped, Err(RecvTimeoutError::Disconnected), "the server keeps running");
-        self.thread.join().expect("the server ends well");
+        self.runtime.block_on(self.running.stop());
     }
 }
 

@@ -25,7 +25,9 @@ async fn client(server: &Server, callers: &Callers, name: &str) -> Client {
     let token = Some(Token::password(name, "right").expect("a password"));
     let retry = RetryConfig { total: std::time::Duration::ZERO, ..RetryConfig::default() };
     let config = ClientConfig { tls, token, retry, ..ClientConfig::default() };
-    Client::connect(&format!("localhost:{}", server.grpc.port()), config).await.expect("connected")
+    Client::connect(&format!("localhost:{}", server.running.grpc.port()), config)
+        .await
+        .expect("connected")
 }
 
 #[tokio::test(flavor = "multi_thread")]

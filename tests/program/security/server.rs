@@ -1,26 +1,25 @@
 //! A protected server within the test's process, and its callers.
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use proglog::log::{Log, LogConfig};
+use proglog::log::LogConfig;
 use proglog::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles};
 use proglog::security::{
     AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, Reload, TokenConfig, Users,
     Verifier,
 };
-use proglog::server::{self, Listeners, Protection, ServerConfig, ShutdownTrigger};
-use proglog::service::{Batch, CommitLog, LocalLog, LocalLogConfig, NewRecord};
+use proglog::server::{Protection, ServerConfig};
+use proglog::service::{Batch, CommitLog, LocalLog, NewRecord};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -31,6 +30,7 @@ use tonic::{Code, Request, Status};
 use tower::ServiceExt;
 
 use crate::callers::{AUDIENCE, Callers, write};
+use crate::in_process::{self, defaults, local_log};
 use crate::raw::Raw;
 use crate::waiting::PATIENCE;
 
@@ -49,13 +49,11 @@ pub(crate) fn basic(name: &str, password: &str) -> String {
 }
 
 pub(crate) struct Server {
-    pub(crate) http: SocketAddr,
-    pub(crate) grpc: SocketAddr,
+    pub(crate) running: in_process::Server,
     pub(crate) protection: Protection,
     pub(crate) log: Arc<LocalLog>,
     users_file: PathBuf,
     _dir: TempDir,
-    _trigger: ShutdownTrigger,
 }
 
 impl Server {
@@ -86,23 +84,11 @@ impl Server {
         }
         let protection = Protection { tls: Some(Arc::new(tls)), guard: Some(Arc::new(guard)) };
         let dir = tempfile::tempdir().expect("a directory");
-        let config = LogConfig::default();
-        let mut limits = ServerConfig::for_records_of(config.max_record_bytes);
-        limits.protection = protection.clone();
-        let log = Log::open(dir.path(), config).expect("a log");
-        let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
-        let log = Arc::new(log);
+        let log = Arc::new(local_log(dir.path(), LogConfig::default()));
         log.append(Batch::of(NewRecord::new("first"))).await.expect("appended");
-        let bind = || TcpListener::bind("127.0.0.1:0");
-        let http = bind().await.expect("a port");
-        let grpc = bind().await.expect("a port");
-        let address = |listener: &TcpListener| listener.local_addr().expect("an address");
-        let addresses = (address(&http), address(&grpc));
-        let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
-        let (trigger, shutdown) = server::shutdown();
-        tokio::spawn(server::run(listeners, Arc::clone(&log), limits, shutdown));
-        let (http, grpc) = addresses;
-        Server { http, grpc, protection, log, users_file, _dir: dir, _trigger: trigger }
+        let config = ServerConfig { protection: protection.clone(), ..defaults() };
+        let running = in_process::Server::of_log(Arc::clone(&log), config);
+        Server { running, protection, log, users_file, _dir: dir }
     }
 
     /// Runs `proglog users` with these words and this input, and reloads the file.
@@ -150,7 +136,7 @@ impl<'a> Caller<'a> {
         path: &str,
         headers: &str,
     ) -> Option<TlsStream<TcpStream>> {
-        let stream = TcpStream::connect(self.server.http).await.expect("connected");
+        let stream = TcpStream::connect(self.server.running.http).await.expect("connected");
         stream.set_nodelay(true).expect("a socket");
         let name = ServerName::try_from("localhost").expect("a name");
         let mut stream = self.https.connect(name, stream).await.ok()?;
@@ -181,7 +167,7 @@ impl<'a> Caller<'a> {
     /// Connects for gRPC.
     pub(crate) async fn channel(&self) -> Result<Channel, String> {
         let endpoint =
-            Endpoint::from_shared(format!("https://localhost:{}", self.server.grpc.port()));
+            Endpoint::from_shared(format!("https://localhost:{}", self.server.running.grpc.port()));
         let endpoint = endpoint.expect("an address");
         let channel = endpoint.connect_with_connector(self.tls.connector(PATIENCE)).await;
         channel.map_err(|error| format!("{error:?}"))

@@ -18,7 +18,7 @@ async fn client(server: &Server, callers: &Callers, token: &str) -> Client {
     let token = Some(Token::fixed(token).expect("a token"));
     let retry = RetryConfig { total: std::time::Duration::ZERO, ..RetryConfig::default() };
     let config = ClientConfig { tls, token, retry, ..ClientConfig::default() };
-    let address = format!("localhost:{}", server.grpc.port());
+    let address = format!("localhost:{}", server.running.grpc.port());
     Client::connect(&address, config).await.expect("connected")
 }
 
@@ -90,7 +90,7 @@ async fn a_stream_of_appends_ends_when_its_permission_does() {
     let callers = Callers::new();
     let server = Server::start(&callers, TOKENS, POLICY).await;
     let tls = Caller::new(&server, &callers, None, None).tls;
-    let endpoint = format!("https://localhost:{}", server.grpc.port());
+    let endpoint = format!("https://localhost:{}", server.running.grpc.port());
     let endpoint = tonic::transport::Endpoint::from_shared(endpoint).expect("an address");
     let channel = endpoint.connect_with_connector(tls.connector(PATIENCE)).await;
     let (sender, receiver) = tokio::sync::mpsc::channel::<v1::ProduceRequest>(1);

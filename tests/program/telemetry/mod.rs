@@ -17,15 +17,15 @@ mod with_bucket;
 use crate::cli::transactions::Scene;
 use crate::nodes::Nodes;
 use names::{mentioned_in, shown_in};
-use support::{Server, scrape};
+use support::{scrape, start, use_all};
 
 const ALERTS: &str = include_str!("../../../deploy/helm/proglog/files/alerts.yml");
 const DASHBOARD: &str = include_str!("../../../deploy/helm/proglog/files/dashboard.json");
 
 /// Scrapes a server after one request of each kind, servers with transactions, a bucket or damage, and a cluster node.
 pub(crate) async fn scrapes_with_all_metrics() -> String {
-    let server = Server::start().await;
-    server.use_all().await;
+    let (_dir, server) = start();
+    use_all(&server).await;
     let mut scrapes = scrape(server.http, "*/*").await.text;
     server.stop().await;
     let scene = Scene::new();
@@ -62,7 +62,7 @@ fn the_dashboard_is_json_with_a_query_in_each_panel() {
 
 #[tokio::test]
 async fn the_format_is_the_one_that_is_accepted() {
-    let server = Server::start().await;
+    let (_dir, server) = start();
     let classic = scrape(server.http, "text/plain").await;
     assert_eq!(classic.content_type, "text/plain; version=0.0.4; charset=utf-8");
     assert!(classic.text.contains("# TYPE proglog_append_records_total counter\n"));
@@ -76,8 +76,8 @@ async fn the_format_is_the_one_that_is_accepted() {
 
 #[tokio::test]
 async fn a_request_is_counted_by_route_method_and_code() {
-    let server = Server::start().await;
-    server.use_all().await;
+    let (_dir, server) = start();
+    use_all(&server).await;
     let shown = scrape(server.http, "*/*").await.text;
     for labels in [
         "protocol=\"http\",method=\"POST /v1/records\",code=\"201\"",

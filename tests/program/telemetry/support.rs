@@ -7,97 +7,75 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use proglog::log::{CatalogReader, CursorUpdate, Log, LogConfig, Offset};
-use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
+use proglog::server::{self, ServerConfig};
 use proglog::service::{self, DiskUse, LocalLogSet, LocalLogSetConfig, ProgressNote, Watermarks};
 use proglog::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
 use proglog::wire::v1::log_client::LogClient;
 use proglog::wire::v1::{ConsumeRequest, ProduceRequest, Record};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinHandle;
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::waiting::PATIENCE;
+use crate::in_process::{ANY_PORT, Server, listen_at};
+use crate::waiting::{PATIENCE, until};
 
-pub(crate) struct Server {
-    pub(crate) http: SocketAddr,
-    grpc: SocketAddr,
-    trigger: ShutdownTrigger,
-    running: JoinHandle<()>,
-    _dir: TempDir,
+/// Starts a server that has every metric.
+pub(crate) fn start() -> (TempDir, Server) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let metrics = Arc::new(Metrics::new());
+    let watched = dir.path().to_owned();
+    let marks = Watermarks::new(95, 90).ok();
+    metrics.watch_disk(move || Some(DiskUse::measure(&watched).ok()?.figures(marks)));
+    metrics.watch_denials(|| 0, || 0);
+    let peer = PeerFigures { lag: Some(LagFigures::default()), ..PeerFigures::default() };
+    metrics
+        .watch_raft(move || Some(RaftFigures { peers: vec![peer.clone()], ..Default::default() }));
+    metrics.watch_certificate(|| Some(SystemTime::now()));
+    metrics.watch_peer_certificate(|| Some(SystemTime::now()));
+    let config = LogConfig {
+        observer: Some(service::observer(&metrics, ProgressNote::default())),
+        ..LogConfig::default()
+    };
+    create_packed_log(&dir.path().join("log"));
+    let log = Log::open(&dir.path().join("log"), config).expect("a log");
+    let log = LocalLogSet::start(log, LocalLogSetConfig::default(), Some(&metrics));
+    let logs = Arc::new(log.expect("storage threads"));
+    let reader = CatalogReader::open(&dir.path().join("log")).expect("a reader");
+    let catalog = reader.load().expect("a catalog");
+    let default = catalog.logs().next().expect("the default log");
+    reader.set_cursor(default, CursorUpdate::new("c", Offset(0))).expect("a cursor");
+    run(&dir.path().join("log"), "groups reset g --topic @default --to end --yes");
+    run(&dir.path().join("log"), "cursors set c 0 --log packed");
+    let server = server::Server::for_logs(logs, ServerConfig::for_records_of(1 << 20));
+    (dir, Server::start(server.with_metrics(metrics), listen_at(ANY_PORT)))
 }
 
-impl Server {
-    /// Starts a server that has every metric.
-    pub(crate) async fn start() -> Server {
-        let dir = tempfile::tempdir().expect("a directory");
-        let metrics = Arc::new(Metrics::new());
-        let watched = dir.path().to_owned();
-        let marks = Watermarks::new(95, 90).ok();
-        metrics.watch_disk(move || Some(DiskUse::measure(&watched).ok()?.figures(marks)));
-        metrics.watch_denials(|| 0, || 0);
-        let peer = PeerFigures { lag: Some(LagFigures::default()), ..PeerFigures::default() };
-        metrics.watch_raft(move || {
-            Some(RaftFigures { peers: vec![peer.clone()], ..Default::default() })
-        });
-        metrics.watch_certificate(|| Some(SystemTime::now()));
-        metrics.watch_peer_certificate(|| Some(SystemTime::now()));
-        let config = LogConfig {
-            observer: Some(service::observer(&metrics, ProgressNote::default())),
-            ..LogConfig::default()
-        };
-        create_packed_log(&dir.path().join("log"));
-        let log = Log::open(&dir.path().join("log"), config).expect("a log");
-        let log = LocalLogSet::start(log, LocalLogSetConfig::default(), Some(&metrics));
-        let logs = Arc::new(log.expect("storage threads"));
-        let reader = CatalogReader::open(&dir.path().join("log")).expect("a reader");
-        let catalog = reader.load().expect("a catalog");
-        let default = catalog.logs().next().expect("the default log");
-        reader.set_cursor(default, CursorUpdate::new("c", Offset(0))).expect("a cursor");
-        run(&dir.path().join("log"), "groups reset g --topic @default --to end --yes");
-        run(&dir.path().join("log"), "cursors set c 0 --log packed");
-        let (http, http_address) = listener().await;
-        let (grpc, grpc_address) = listener().await;
-        let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
-        let (trigger, shutdown) = server::shutdown();
-        let config = ServerConfig::for_records_of(1 << 20);
-        let server = server::Server::for_logs(logs, config).with_metrics(metrics);
-        let running = tokio::spawn(server.run(listeners, shutdown));
-        Server { http: http_address, grpc: grpc_address, trigger, running, _dir: dir }
+/// Sends a request of each kind.
+pub(crate) async fn use_all(server: &Server) {
+    for (method, path, status) in [
+        ("POST", "/v1/records", 201),
+        ("GET", "/v1/records/0", 200),
+        ("BREW", "/v1/log", 405),
+        ("GET", "/nowhere", 404),
+    ] {
+        assert_eq!(send(server.http, method, path, "*/*").await.status, status, "{path}");
     }
+    let mut client = LogClient::connect(server.endpoint()).await.expect("a client");
+    let record = Some(Record { value: "value".into(), ..Record::default() });
+    client.produce(ProduceRequest { record, ..Default::default() }).await.expect("appended");
+    client.consume(ConsumeRequest { offset: 77 }).await.expect_err("out of range");
+    let stream = client.consume_stream(ConsumeRequest { offset: 0 }).await.expect("a stream");
+    drop(stream);
 
-    /// Sends a request of each kind.
-    pub(crate) async fn use_all(&self) {
-        for (method, path, status) in [
-            ("POST", "/v1/records", 201),
-            ("GET", "/v1/records/0", 200),
-            ("BREW", "/v1/log", 405),
-            ("GET", "/nowhere", 404),
-        ] {
-            assert_eq!(send(self.http, method, path, "*/*").await.status, status, "{path}");
-        }
-        let mut client =
-            LogClient::connect(format!("http://{}", self.grpc)).await.expect("a client");
-        let record = Some(Record { value: "value".into(), ..Record::default() });
-        client.produce(ProduceRequest { record, ..Default::default() }).await.expect("appended");
-        client.consume(ConsumeRequest { offset: 77 }).await.expect_err("out of range");
-        let stream = client.consume_stream(ConsumeRequest { offset: 0 }).await.expect("a stream");
-        drop(stream);
-        self.counted("code=\"CANCELLED\"").await;
-        self.counted("proglog_cursor_lag_records{").await;
-        self.counted("proglog_pack_last_pass_timestamp_seconds{").await;
-    }
-
-    /// Waits until the metrics contain `what`, since a call is counted after its end.
-    async fn counted(&self, what: &str) {
-        let until = async { while !scrape(self.http, "*/*").await.text.contains(what) {} };
-        timeout(PATIENCE, until).await.expect(what);
-    }
-
-    pub(crate) async fn stop(self) {
-        self.trigger.request();
-        self.running.await.expect("it stops");
+    // A call is counted only after its end.
+    for series in [
+        "code=\"CANCELLED\"",
+        "proglog_cursor_lag_records{",
+        "proglog_pack_last_pass_timestamp_seconds{",
+    ] {
+        let is_shown = async || scrape(server.http, "*/*").await.text.contains(series);
+        until(series, async || is_shown().await.then_some(())).await;
     }
 }
 
@@ -112,12 +90,6 @@ fn run(dir: &Path, words: &str) {
     command.args(words.split(' ')).arg("--dir").arg(dir);
     let output = command.output().expect("proglog runs");
     assert!(output.status.success(), "{output:?}");
-}
-
-async fn listener() -> (TcpListener, SocketAddr) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let address = listener.local_addr().expect("an address");
-    (listener, address)
 }
 
 pub(crate) struct HttpResponse {

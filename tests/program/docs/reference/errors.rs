@@ -5,44 +5,21 @@
 //! them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 use std::sync::Arc;
 
-use proglog::log::DEFAULT_MAX_RECORD_BYTES;
-use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::ServiceError;
 use proglog::wire::v1::log_client::LogClient;
 use proglog::wire::v1::{ProduceRequest, Record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tonic_types::StatusExt;
 
 use super::{Markdown, names};
 use crate::docs::failures;
 use crate::docs::page::Page;
 use crate::docs::rejecting_log::RejectingLog;
-
-/// A server whose log rejects every call with one error.
-struct Server {
-    http: SocketAddr,
-    grpc: SocketAddr,
-    _trigger: ShutdownTrigger,
-}
+use crate::in_process::{Server, defaults};
 
 impl Server {
-    async fn rejecting_with(error: ServiceError) -> Server {
-        let http = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let grpc = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = |listener: &TcpListener| listener.local_addr().expect("an address");
-        let http_address = address(&http);
-        let grpc_address = address(&grpc);
-        let (trigger, shutdown) = server::shutdown();
-        let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
-        let config = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
-        tokio::spawn(server::run(listeners, Arc::new(RejectingLog(error)), config, shutdown));
-        Server { http: http_address, grpc: grpc_address, _trigger: trigger }
-    }
-
     /// Appends over HTTP, and returns the code and the status of the rejection.
     async fn http_error(&self) -> (String, u16) {
         let mut stream = TcpStream::connect(self.http).await.expect("connected");
@@ -59,7 +36,7 @@ impl Server {
 
     /// Appends over gRPC, and returns the reason, the status and the names of the numbers of the rejection.
     async fn grpc_error(&self) -> (String, String, BTreeSet<String>) {
-        let client = LogClient::connect(format!("http://{}", self.grpc)).await;
+        let client = LogClient::connect(self.endpoint()).await;
         let request = ProduceRequest { record: Some(Record::default()), ..Default::default() };
         let status = client.expect("a client").produce(request).await.expect_err("rejected");
         let info = status.get_details_error_info().expect("details");
@@ -84,7 +61,7 @@ async fn provoked() -> Rows {
     let mut rows = Rows::new();
     for failure in failures::all() {
         let code = failure.code();
-        let server = Server::rejecting_with(failure).await;
+        let server = Server::of_log(Arc::new(RejectingLog(failure)), defaults());
         let (http_code, http_status) = server.http_error().await;
         let (reason, grpc_status, numbers) = server.grpc_error().await;
         assert_eq!(http_code, code);
