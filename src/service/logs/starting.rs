@@ -145,8 +145,8 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
-    use crate::log::{Log, RecoveryProgress};
-    use crate::service::{LocalLog, LocalLogConfig, NewRecord};
+    use crate::log::{Log, LogName, RecoveryProgress};
+    use crate::service::{LocalLog, LocalLogConfig, LocalLogSet, LogRegistry, NewRecord};
 
     fn starting() -> (StartingLog<LocalLog>, ProgressNote) {
         let note = ProgressNote::default();
@@ -200,5 +200,31 @@ mod tests {
         let appended = log.append(batch()).await.expect("an append");
         assert_eq!(log.read(appended.first_offset).await.expect("a record").value, "value");
         log.get().expect("a log").close().await.expect("a close");
+    }
+
+    /// `serve` starts this way, and not with a `StartingLog`.
+    #[tokio::test]
+    async fn a_starting_registry_rejects_with_the_progress_until_it_gets_its_logs() {
+        let note = ProgressNote::default();
+        let logs = LogRegistry::starting(note.clone(), true);
+        note.set(RecoveryProgress { n_examined: 1, n_segments: 3, position: 10, store_bytes: 40 });
+        let default = LogName::default();
+        for refusal in [logs.get(&default, None).await.err(), logs.set().err(), logs.unready()] {
+            let refusal = refusal.expect("an error");
+            assert_eq!(refusal.code(), "starting");
+            assert!(refusal.to_string().contains("segment 2 of 3, 10 of 40 bytes"), "{refusal}");
+        }
+        assert!(logs.is_replicated() && logs.cluster().is_none());
+        let mut opened = std::pin::pin!(logs.opened());
+        assert!(futures_util::poll!(&mut opened).is_pending());
+
+        let dir = tempfile::tempdir().expect("a directory");
+        let log = Log::open(dir.path(), LogConfig::default()).expect("a log");
+        let set = LocalLogSet::start(log, <_>::default(), None).expect("storage threads");
+        set.offer(&logs);
+        opened.await;
+        assert!(logs.get(&default, None).await.is_ok() && logs.set().is_ok());
+        assert!(logs.unready().is_none());
+        set.close().await.expect("a close");
     }
 }
