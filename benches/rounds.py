@@ -4,6 +4,8 @@ import statistics
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
+from scale import scaled
+
 Result = TypeVar("Result")
 
 
@@ -14,7 +16,7 @@ def by_turns(n_rounds: int, runs: Sequence[Callable[[], Result]]) -> list[list[R
 
 def compare(what: str, n_rounds: int, ours: Callable[[], float], other: Callable[[], float]) -> float:
     """Runs both by turns, and prints the medians, and the median of the rounds' ratios, which it returns."""
-    return print_ratio(what, by_turns(n_rounds, (ours, other)))
+    return print_ratio(what, by_turns(scaled(n_rounds), (ours, other)))
 
 
 def print_ratio(what: str, rounds: Sequence[Sequence[float]]) -> float:

@@ -7,6 +7,7 @@ import signal
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 
+from scale import IS_TRIAL, SCALE
 from servers import enter_scratch_directory
 
 # A row prints its figures, and yields each of its targets with whether it is met.
@@ -23,11 +24,11 @@ def program(name: str) -> str:
     return os.path.realpath(path)
 
 
-def run_rows(rows: list[Callable[[], Targets]], scale: float) -> int:
+def run_rows(rows: list[Callable[[], Targets]]) -> int:
     """Runs them in a temporary directory. Returns the exit code, which is 1 if a target is missed."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    if scale < 1:
-        print(f"This is a trial at {scale:.0%} of the size. Its figures aren't representative.")
+    if IS_TRIAL:
+        print(f"This is a trial at {SCALE:.0%} of the size. Its figures aren't representative.")
     n_missed = 0
     with ExitStack() as stack:
         enter_scratch_directory(stack)
@@ -35,4 +36,4 @@ def run_rows(rows: list[Callable[[], Targets]], scale: float) -> int:
             for target, is_met in row():
                 print(f"    target: {target}{'' if is_met else ': MISSED'}", flush=True)
                 n_missed += not is_met
-    return int(n_missed > 0)
+    return int(n_missed > 0 and not IS_TRIAL)

@@ -7,12 +7,13 @@
 //!     cargo bench --bench figures -- --runs 9 durable    those whose name has `durable`, 9 runs each
 //!     cargo bench --bench figures -- --json F            also writes the results to F, for programs
 //!
-//! `PROGLOG_BENCH_DIR` names a directory on the disk to measure. `PROGLOG_BENCH_BYTES` is how much each run writes that
-//! isn't bound by syncs; by default 256 MiB, and nearly 1 GiB for reading all records and for opening after a kill.
+//! `PROGLOG_BENCH_DIR` names a directory on the disk to measure. Each run that isn't bound by syncs writes 256 MiB, or
+//! nearly 1 GiB for reading all records and for opening after a kill. `PROGLOG_BENCH_SCALE` multiplies these sizes.
 
 mod floor;
 mod opening;
 mod report;
+mod scale;
 mod work;
 
 use std::process::ExitCode;

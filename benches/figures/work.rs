@@ -10,6 +10,7 @@ use proglog::log::{Append, Log, LogConfig, NewRecord, Offset, SyncPolicy, verify
 
 use crate::floor::{self, rate};
 use crate::opening;
+use crate::scale::scaled;
 
 /// The directory of the benchmark's files, removed at the end.
 pub(crate) struct Scratch {
@@ -172,13 +173,12 @@ impl Work {
     }
 
     fn n_records(&self) -> u64 {
-        let n_bytes = std::env::var("PROGLOG_BENCH_BYTES").ok().and_then(|n| n.parse().ok());
-        let n_bytes: u64 = n_bytes.unwrap_or(match self.kind {
+        let n_bytes = scaled(match self.kind {
             // Fills a segment, so that costs which don't grow with it weigh as little as they do in use.
             Kind::OpenAfterKill | Kind::ReadAll => 1000 << 20,
             _ => 256 << 20,
         });
-        (n_bytes / self.record_bytes as u64).max(100).next_multiple_of(100)
+        ((n_bytes / self.record_bytes) as u64).max(100).next_multiple_of(100)
     }
 
     fn numbers(&self) -> Vec<u64> {

@@ -14,6 +14,7 @@ use crate::Options;
 use crate::floor;
 use crate::outcome::Outcome;
 use crate::profile::Recording;
+use crate::scale::scaled;
 use crate::table::{Contender, Row, Tally};
 
 /// What a program does with a log.
@@ -39,7 +40,7 @@ enum Work {
     ReadRandom,
 }
 
-const N_READS: u64 = 200_000;
+const N_READS: usize = 200_000;
 
 /// Measures all work that the options name, and prints a row for each.
 pub(crate) fn measure(options: &Options, scratch: &Path, tally: &mut Tally) {
@@ -104,10 +105,10 @@ impl Work {
     /// How many calls append, or how many records there are to read.
     fn n_calls(self, record_bytes: usize) -> usize {
         match self {
-            Work::Append { is_durable: true, n_threads: 1, .. } => 2000,
-            Work::Append { is_durable: true, n_threads, .. } => 400 * n_threads,
-            Work::Append { batch, .. } => (400 << 20) / record_bytes.max(200) / batch,
-            Work::ReadAll | Work::ReadRandom => (400 << 20) / record_bytes.max(200),
+            Work::Append { is_durable: true, n_threads: 1, .. } => scaled(2000),
+            Work::Append { is_durable: true, n_threads, .. } => scaled(400) * n_threads,
+            Work::Append { batch, .. } => scaled(400 << 20) / record_bytes.max(200) / batch,
+            Work::ReadAll | Work::ReadRandom => scaled(400 << 20) / record_bytes.max(200),
         }
     }
 
@@ -139,7 +140,7 @@ impl Work {
         let mut numbers = random_numbers(n_records);
         numbers
             .all(|number| store.read(number, value.len()))
-            .then(|| Outcome::of_records(N_READS, start.elapsed()))
+            .then(|| Outcome::of_records(scaled(N_READS) as u64, start.elapsed()))
     }
 
     fn floor(self, file: &Path, value: &[u8]) -> f64 {
@@ -208,5 +209,5 @@ fn append(
 /// The same numbers below `n_records` each time.
 fn random_numbers(n_records: u64) -> impl Iterator<Item = u64> {
     let mut random = fastrand::Rng::with_seed(1);
-    (0..N_READS).map(move |_| random.u64(..n_records))
+    (0..scaled(N_READS)).map(move |_| random.u64(..n_records))
 }

@@ -10,6 +10,8 @@ mod embedded;
 mod floor;
 mod outcome;
 mod profile;
+#[path = "../../figures/scale.rs"]
+mod scale;
 mod servers;
 mod table;
 

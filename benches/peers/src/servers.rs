@@ -20,6 +20,7 @@ use std::fs::File;
 use std::io::Write;
 use std::iter;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use tokio::runtime::Runtime;
@@ -30,12 +31,14 @@ use crate::Options;
 use crate::embedded::clear;
 use crate::outcome::Outcome;
 use crate::profile::Recording;
+use crate::scale::scaled;
 use crate::table::{Contender, Row, Tally};
 
 pub(crate) const VALUE_BYTES: usize = 1024;
 
-/// How long each run takes.
-const RUN: Duration = Duration::from_secs(3);
+/// How long each run takes. Even a trial leaves each client the time for a request.
+static RUN: LazyLock<Duration> =
+    LazyLock::new(|| Duration::from_millis(scaled(3000).max(500) as u64));
 
 /// Calls that one connection has in flight in the pipelined work.
 const N_IN_FLIGHT: usize = 1000;
@@ -61,7 +64,7 @@ impl Load {
             Load::Stream => {
                 let client = connect(0).await;
                 let start = Instant::now();
-                let n_records = client.stream(N_IN_FLIGHT, start + RUN).await;
+                let n_records = client.stream(N_IN_FLIGHT, start + *RUN).await;
                 return Outcome::of_records(n_records, start.elapsed());
             }
         };
@@ -75,7 +78,7 @@ impl Load {
             running.spawn(async move {
                 let mut latencies = Vec::new();
                 let mut before = Instant::now();
-                while before < start + RUN {
+                while before < start + *RUN {
                     client.append().await;
                     let now = Instant::now();
                     latencies.push(now - before);
@@ -283,7 +286,7 @@ fn sync_file(dir: &Path) -> Outcome {
     let append = || {
         let before = Instant::now();
         file.write_all(&[7; VALUE_BYTES]).and_then(|()| file.sync_data()).expect("synced");
-        (before < start + RUN).then(|| before.elapsed())
+        (before < start + *RUN).then(|| before.elapsed())
     };
     Outcome::of_calls(iter::from_fn(append).collect(), 1, start.elapsed())
 }

@@ -9,6 +9,7 @@ use super::grpc::connected;
 use super::v1::log_client::LogClient;
 use super::{RUN, VALUE_BYTES, v1};
 use crate::outcome::Outcome;
+use crate::scale::scaled;
 
 const N_RECORDS: usize = 1000;
 
@@ -19,7 +20,9 @@ const N_PRODUCERS: usize = 4;
 const N_READ: usize = 1000;
 
 /// The records that [`fill`] appends.
-pub(super) const N_FILLED: usize = N_READ * N_RECORDS;
+pub(super) fn n_filled() -> usize {
+    scaled(N_READ) * N_RECORDS
+}
 
 /// Returns the records of one batch.
 pub(super) fn records() -> Vec<v1::Record> {
@@ -40,7 +43,7 @@ async fn append(address: SocketAddr, more: impl Fn(usize) -> bool) -> u64 {
 
 pub(super) async fn produce(address: SocketAddr) -> Outcome {
     let start = Instant::now();
-    let producer = |_| tokio::spawn(append(address, move |_| start.elapsed() < RUN));
+    let producer = |_| tokio::spawn(append(address, move |_| start.elapsed() < *RUN));
     let counts = join_all((0..N_PRODUCERS).map(producer)).await;
     let n_records = counts.into_iter().map(|count| count.expect("no panic")).sum();
     Outcome::of_records(n_records, start.elapsed())
@@ -48,7 +51,7 @@ pub(super) async fn produce(address: SocketAddr) -> Outcome {
 
 /// Fills the log for [`consume`].
 pub(super) async fn fill(address: SocketAddr) {
-    append(address, |n_batches| n_batches < N_READ).await;
+    append(address, |n_batches| n_batches < scaled(N_READ)).await;
 }
 
 /// Reads all records, over and over.
@@ -61,10 +64,10 @@ pub(super) async fn consume(address: SocketAddr) -> Outcome {
     };
     let start = Instant::now();
     let mut n_records = 0;
-    while start.elapsed() < RUN {
+    while start.elapsed() < *RUN {
         let mut messages =
             client.consume_batch(request.clone()).await.expect("a stream").into_inner();
-        while start.elapsed() < RUN
+        while start.elapsed() < *RUN
             && let Some(message) = messages.message().await.expect("records")
         {
             n_records += message.records.len() as u64;

@@ -8,7 +8,7 @@ use bytes::BufMut;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use super::batches::N_FILLED;
+use super::batches::n_filled;
 use super::{Client, VALUE_BYTES};
 use crate::outcome::Outcome;
 
@@ -63,11 +63,11 @@ impl Client for Connection {
 pub(super) fn librdkafka(address: SocketAddr, mode: &[&str]) -> Outcome {
     let mut command = Command::new(std::env::var_os("PROGLOG_RDKAFKA").expect("PROGLOG_RDKAFKA"));
     command.args(mode).args(["-t", "@default", "-p", "0", "-b", &address.to_string()]);
-    command.args(["-s", &VALUE_BYTES.to_string(), "-c", &N_FILLED.to_string(), "-i", "100000"]);
+    command.args(["-s", &VALUE_BYTES.to_string(), "-c", &n_filled().to_string(), "-i", "100000"]);
     let output = command.output().expect("rdkafka_performance runs");
     let report = String::from_utf8_lossy(&output.stdout);
     let last = report.lines().rfind(|line| line.contains(" msgs/s") && !line.contains("INTERVAL"));
     let ms = last.and_then(|line| line.split_once(" in ")?.1.split_once("ms")?.0.parse().ok());
     assert!(output.status.success() && ms.is_some(), "{output:?}");
-    Outcome::of_records(N_FILLED as u64, Duration::from_millis(ms.unwrap_or_default()))
+    Outcome::of_records(n_filled() as u64, Duration::from_millis(ms.unwrap_or_default()))
 }
