@@ -46,7 +46,7 @@ pub(crate) fn large_uncompressed_batch() -> Batch {
 
 /// Like [`large_uncompressed_batch`], with the size of Java's default batches.
 pub(crate) fn small_uncompressed_batch() -> Batch {
-    Batch::of(&vec![Record { timestamp: 1, ..Record::of(&[b'v'; 800]) }; 20])
+    Batch::of(&vec![Record { timestamp: 1, ..Record::of(&[b'v'; 400]) }; 40])
 }
 
 /// A standalone server that has [`TOPIC`].

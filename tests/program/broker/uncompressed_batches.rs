@@ -352,7 +352,7 @@ fn sizes_in(dir: &Path) -> (u64, u64) {
 #[test]
 fn a_copy_counts_no_more_than_its_source_and_takes_about_its_space() {
     for (value_bytes, n_records) in
-        [(10, 4000), (100, 700), (1000, 70), (10, 900), (100, 145), (1000, 15)]
+        [(10, 4000), (100, 700), (1000, 70), (10, 900), (100, 145), (500, 32)]
     {
         let broker = Broker::start();
         broker.connect().create_topic(TOPIC, 1, &[]).expect("created");

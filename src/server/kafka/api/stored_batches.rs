@@ -19,9 +19,9 @@ use crate::service::{LogHandle, TopicRules};
 use crate::text::time::now_us;
 use crate::wire::kafka::batch::RecordBatch;
 
-/// An uncompressed batch saves work for each record, and costs some for itself. A small one with few records gains
-/// nothing.
-const MIN_SMALL_BATCH_RECORDS: usize = 8;
+/// An uncompressed batch saves work for each record, and costs a reader some for itself. With Java's 15 records of
+/// 1 KiB in a batch, `read` lost almost a third of its rate.
+const MIN_SMALL_BATCH_RECORDS: usize = 32;
 
 /// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
 pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
