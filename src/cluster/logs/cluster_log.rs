@@ -152,6 +152,10 @@ impl LocalCopy for ClusterLog {
         &self.meter
     }
 
+    fn readable(&self) -> Range<Offset> {
+        self.log_start()..self.log.stable_offset()
+    }
+
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {
         let first_local = self.log.extent().first_local;
         let catalog = self.frontend.member.consensus.replica().catalog();

@@ -63,8 +63,10 @@ pub(super) struct Bounds {
 
 impl Bounds {
     pub(super) fn of(log: &LogHandle) -> Bounds {
-        let (info, end) = log.info_and_end();
-        Bounds { log_start: info.lowest, stable: info.next, end }
+        // The end is read first, so that a concurrent append doesn't look like an open transaction.
+        let end = log.append_offset();
+        let readable = log.readable();
+        Bounds { log_start: readable.start, stable: readable.end, end: end.max(readable.end) }
     }
 }
 

@@ -59,6 +59,15 @@ impl LogHandle {
         (info, end)
     }
 
+    /// The offsets from the log's start to its stable offset. This costs less than all of [`CommitLog::info`].
+    pub(crate) fn readable(&self) -> Range<Offset> {
+        if let Some(copy) = &self.copy {
+            return copy.readable();
+        }
+        let info = self.info();
+        info.lowest..info.next
+    }
+
     /// The meter for reads that bypass [`CommitLog::scan`].
     pub(crate) fn meter(&self) -> Meter {
         self.copy.as_ref().map(|copy| copy.meter().clone()).unwrap_or_default()
@@ -194,6 +203,8 @@ trait AnyCopy: Send + Sync {
 
     fn meter(&self) -> &Meter;
 
+    fn readable(&self) -> Range<Offset>;
+
     fn frames_as(
         &self,
         range: Range<Offset>,
@@ -229,6 +240,10 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn meter(&self) -> &Meter {
         LocalCopy::meter(self)
+    }
+
+    fn readable(&self) -> Range<Offset> {
+        LocalCopy::readable(self)
     }
 
     fn frames_as(

@@ -19,6 +19,9 @@ pub(crate) trait LocalCopy: Sync {
 
     fn meter(&self) -> &Meter;
 
+    /// The offsets from the log's start to its stable offset. Never waits.
+    fn readable(&self) -> Range<Offset>;
+
     /// The log's evicted records, if it has any. Never waits.
     fn evicted(&self) -> Result<Option<Evicted>, LogError>;
 

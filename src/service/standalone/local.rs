@@ -159,6 +159,11 @@ impl LocalCopy for LocalLog {
         &self.slot.meter
     }
 
+    fn readable(&self) -> Range<Offset> {
+        let info = self.slot.info();
+        info.lowest..info.next
+    }
+
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {
         self.slot.evicted()
     }
