@@ -20,9 +20,7 @@
 //! - Entry `n` belongs to record `base_offset + n`.
 //! - An entry is a hint: the frame that it leads to is checked, so a damaged index can cost time
 //!   but never a record.
-//! - Of the entries that are written together, the first one gets its relative offset last of all.
-//!   (In a new segment the second one does, since entry 0 is all zeros, like unused space.) So a
-//!   reader that counts entries from the start sees all of a batch or none of it.
+//! - A reader in another process sees all entries of a batch or none. `mapped.rs` explains how.
 //!
 //! Read `segment.rs` next, which joins a store and its index.
 

@@ -6,27 +6,31 @@
 //! ```
 //!
 //! [`Log`] joins one `Writer`, which appends to the active segment, with a `View` of all segments, which readers use
-//! without a lock. A record takes this way to the disk, from [`Log::append`]:
+//! without a lock. Both are in the folder `single`, which has what concerns a single log. A record takes this way to
+//! the disk:
 //!
-//! 1. `single/writing/group_commit.rs` lets the batches of concurrent callers share one write and one sync.
-//!    `group.rs` beside it checks each batch, and starts a new segment if the active one is full.
-//! 2. `single/writing/writer.rs` gives the record its offset, and *stages* it: `base/format/frame/encode.rs` encodes
-//!    its frame into a buffer. `single/writing/writer/write_path.rs` then takes the next three steps.
-//! 3. `store.rs` appends the buffer to the store, and syncs it if the log's policy says so.
-//! 4. `index/mapped.rs` adds the record's entry to the index.
-//! 5. `segment.rs` publishes the record, and the view's end moves past it. Only now does the append return.
+//! 1. [`Log::append`] lets the batches of concurrent callers share one write (`single/writing/group_commit.rs`). The
+//!    command `append` and the server gather their batches themselves, and call [`Log::append_with`].
+//! 2. `WriteGroup::add` (`single/writing/group.rs`) checks each batch, and starts a new segment if the last is full.
+//! 3. `Writer::stage` (`single/writing/writer.rs`) gives the record its offset, and encodes its frame into a buffer
+//!    (`base/format/frame/encode.rs`). `Writer::write_staged` (`single/writing/writer/write_path.rs`) does the rest.
+//! 4. `Store::append` writes the buffer, and `Store::sync` makes it durable if the log's `SyncPolicy` says so.
+//! 5. `MappedIndex::store` (`index/mapped.rs`) adds the record's entry to the index.
+//! 6. `Segment::publish` shows the record to readers. Only now does the append return.
 //!
 //! It comes back this way, from [`Log::read`]:
 //!
-//! 1. `single/reading/isolation.rs` hides it if it is deleted, or if its transaction hasn't committed.
-//! 2. `single/reading/view.rs` picks the segment that holds its offset.
-//! 3. `segment.rs` asks `index.rs` for its position, and reads the frame from the store.
-//! 4. `base/format/frame/decode.rs` verifies the checksum, and decodes the record.
+//! 1. `View::read_stable` (`single/reading/isolation.rs`) checks that its offset is within the log's bounds.
+//! 2. `View::with_record` (`single/reading/view.rs`) picks the segment that holds the offset.
+//! 3. `Segment::with_record` asks `Index::exact` for the position, and reads the frame from the store.
+//! 4. `decode` (`base/format/frame/decode.rs`) verifies the checksum, and decodes the record.
+//! 5. `read_stable` returns a copy, unless the record belongs to a transaction that hasn't committed.
 //!
-//! [`Log::scan`] finds its first record like that, and then reads the store in order (`single/reading/scan.rs`).
+//! [`Log::scan`] finds its first record like that, and then reads the store in order (`single/reading/scan.rs`). The
+//! command `read` scans through a `LogReader` (`handles/reader.rs`), which needs no lock on the directory.
 //!
 //! Invariant: the order of an append is frame, sync, index entry, publication. So no reader sees a record before it is
-//! as durable as the policy promises.
+//! as durable as the policy promises. A cluster node's files differ, as `Role` in `single/writing/writer.rs` explains.
 //!
 //! The log's other methods are in the folder `log`. Begin with `open.rs`, which recovers from a crash, and
 //! `removal.rs`, which removes old segments.
@@ -51,6 +55,7 @@ mod status;
 mod tailing_readers;
 mod withholding;
 
+use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,8 +75,9 @@ use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::view::{LogStart, View};
 use crate::log::single::writing::background_sync::BackgroundSync;
 use crate::log::single::writing::batch::Append;
+use crate::log::single::writing::group::WriteGroup;
 use crate::log::single::writing::group_commit::{GroupCommit, WhenBusy};
-use crate::log::single::writing::writer::{Appended, Writer};
+use crate::log::single::writing::writer::{Appended, WriteBuffer, Writer};
 
 /// A log that is open for appending and reading. Threads share it by reference or in an `Arc`.
 ///
@@ -100,9 +106,9 @@ pub struct Log {
     /// Locked during a sync that [`Log::sync`] has asked for, so that all callers that wait share
     /// the next one.
     syncing: Mutex<()>,
-    /// Held during a pass. Locked before `removing`.
+    /// Held while sealed segments are compacted or compressed. Locked before `removing`.
     packing: Mutex<()>,
-    /// Held while the file `outcomes` is saved. Locked before the writer.
+    /// Held while the outcomes of transactions are saved to their file. Locked before the writer.
     saving: Mutex<()>,
     bounds: Mutex<KeptBounds>,
     recovery: Recovery,
@@ -156,6 +162,24 @@ impl Log {
     /// order, with the errors of [`Log::append`].
     pub fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
         let results = self.group_commit.append_group(batches);
+        self.tailing_readers.wake_all();
+        results
+    }
+
+    /// Like [`Log::append_group`], for the batches that `fill` adds. They are encoded in `buffer`, so that a thousand
+    /// open logs don't keep one each.
+    pub(crate) fn append_with(
+        &self,
+        buffer: &mut WriteBuffer,
+        fill: impl FnOnce(&mut WriteGroup<'_>),
+    ) -> Vec<Result<Appended, LogError>> {
+        let mut writer = self.writer();
+        mem::swap(writer.buffer_mut(), buffer);
+        let mut group = WriteGroup::new(&mut writer);
+        fill(&mut group);
+        let results = group.finish();
+        mem::swap(writer.buffer_mut(), buffer);
+        drop(writer);
         self.tailing_readers.wake_all();
         results
     }

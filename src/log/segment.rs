@@ -16,7 +16,7 @@
 //!
 //! Invariants
 //! - Readers see records `base..base + n_records`, whose frames end at `end`. The writer raises
-//!   both only once the records have the durability of the log's policy.
+//!   both only once the records are as durable as the log's `SyncPolicy` demands.
 //! - A record is found by its index entry. If that entry doesn't lead to the record, the store is
 //!   read from the nearest entry that does lead to its own: the store decides.
 //!

@@ -1,4 +1,8 @@
 //! The index file mapped into memory, for the process that holds the log's lock.
+//!
+//! A reader in another process counts entries up to the first unused one. So the writer completes the first entry of a
+//! batch last, and the whole batch appears at once. In a new segment it holds back the second entry instead, because
+//! entry 0 is all zeros, like unused space.
 
 use std::collections::VecDeque;
 use std::io;

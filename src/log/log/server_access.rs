@@ -1,13 +1,10 @@
-//! The log's methods for a server, which decides a group batch by batch.
+//! The log's methods that only a server needs.
 
-use std::mem;
 use std::sync::Arc;
 
 use crate::log::base::types::LogError;
 use crate::log::log::{CommittedLog, Log};
 use crate::log::single::reading::segment_size::SegmentSize;
-use crate::log::single::writing::group::WriteGroup;
-use crate::log::single::writing::writer::{Appended, WriteBuffer};
 
 impl Log {
     /// All records, committed or not. A standalone server has no consensus layer that would commit them.
@@ -36,23 +33,5 @@ impl Log {
         let mut writer = self.writer();
         writer.resume_without_space()?;
         if writer.is_active_empty() { Ok(()) } else { writer.roll() }
-    }
-
-    /// Like [`Log::append_group`], for the batches that `fill` adds. They are encoded in `buffer`, so that a thousand
-    /// open logs don't keep one each.
-    pub(crate) fn append_with(
-        &self,
-        buffer: &mut WriteBuffer,
-        fill: impl FnOnce(&mut WriteGroup<'_>),
-    ) -> Vec<Result<Appended, LogError>> {
-        let mut writer = self.writer();
-        mem::swap(writer.buffer_mut(), buffer);
-        let mut group = WriteGroup::new(&mut writer);
-        fill(&mut group);
-        let results = group.finish();
-        mem::swap(writer.buffer_mut(), buffer);
-        drop(writer);
-        self.tailing_readers.wake_all();
-        results
     }
 }

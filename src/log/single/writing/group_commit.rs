@@ -1,13 +1,12 @@
 //! Group commit: appends of many threads share one write and one sync.
 //!
-//! Group commit uses flat combining instead of a dedicated thread. A thread that finds no combiner becomes the combiner
-//! and writes its own batch, straight from the caller's bytes. Threads that arrive meanwhile queue copies of their
-//! batches and become waiters. When the combiner is done, it makes one of them the next combiner, which writes the
-//! whole queue.
+//! No dedicated thread writes. Instead the callers take turns as the *combiner*, which is known as flat combining. A
+//! thread that finds no combiner becomes it, and writes its own batch straight from the caller's bytes. Threads that
+//! arrive meanwhile queue copies of their batches and become waiters. When the combiner is done, it makes one of them
+//! the next combiner, which writes the whole queue.
 //!
 //! [`GroupCommit::append`] is for programs whose threads append one batch each.
-//! [`GroupCommit::append_group`] is for a caller that has gathered batches itself, as the server's
-//! storage thread does: it writes them without the queue.
+//! [`GroupCommit::append_group`] is for a caller that has gathered batches itself: it writes them without the queue.
 //!
 //! Invariants
 //! - While there is no combiner, the queue is empty.

@@ -3,9 +3,9 @@
 //! Invariants
 //! - Batches are staged in one buffer and written with one call. If the policy asks for a sync, the
 //!   next write begins only after the sync of this one has returned.
-//! - The order is: frames, sync, index entries, publication. So an index entry tells readers in
-//!   other processes that its record is committed, and nobody sees a record before it has the
-//!   durability of the log's policy.
+//! - In a standalone log, the order is: frames, sync, index entries, publication. So an index entry tells readers in
+//!   other processes that its record is committed, and nobody sees a record before it has the durability of the log's
+//!   policy. [`Role`] says what differs on a cluster node.
 //! - After a failed write or sync nothing more is written, since it is unknown what the disk holds. Only after a full
 //!   disk can appends be resumed ([`Writer::resume`]).
 
@@ -70,7 +70,7 @@ pub(in crate::log) struct Writer {
     /// The files of the active segment, as readers have them. The writer uses their index.
     files: Arc<OpenFiles>,
     store: Store,
-    /// Length of the index file. Not a multiple of the entry size from the first append on.
+    /// The length of the index file, with the space that `MappedIndex::reserve` has added.
     index_len: u64,
     /// The offset that the next staged record gets.
     next: Offset,
