@@ -1,6 +1,6 @@
 //! The readers' view of a log: a list of segments, and the range of visible offsets.
 //!
-//! [`Log`](crate::log::Log), [`LogReader`](crate::log::LogReader) and every [`Scan`] share a view. Readers never lock
+//! [`Log`](crate::log::Log), [`LogReader`](crate::log::LogReader) and every `Scan` share a view. Readers never lock
 //! it: the list of segments is replaced as a whole, and the offsets are atomic. The log of a cluster node has two
 //! views: consensus sees all records, and users see those that are committed ([`View::committed`]).
 //!
