@@ -169,7 +169,7 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             let catalog = codec::read_groups(message, 10, catalog)?;
             let catalog = codec::transactions::read_states(message, 11, catalog)?;
             let mut catalog = codec::read_bucket(message, 12, catalog)?;
-            catalog.has_deleted_records = message.flag(13)?;
+            catalog.has_deleted_records |= message.flag(13)?;
             let mut catalog = codec::read_had_foreign(message, 14, catalog)?;
             catalog.has_compressed_batches = message.flag(15)?;
             catalog.baselines = message.message(16, Baselines::read)?;

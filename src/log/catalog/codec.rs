@@ -323,7 +323,7 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
         let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
         let mut catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
-        catalog.has_deleted_records = message.flag(HAS_DELETED_FIELD)?;
+        catalog.has_deleted_records |= message.flag(HAS_DELETED_FIELD)?;
         let mut catalog = read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)?;
         catalog.has_compressed_batches = message.flag(HAS_BATCHES_FIELD)?;
         catalog.baselines = message.message(BASELINES_FIELD, Baselines::read)?;
