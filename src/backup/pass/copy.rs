@@ -119,7 +119,7 @@ impl BackupPass<'_> {
     /// Copies the producer table of a compacted log, which a server needs to recognize retries. Other logs don't need
     /// this, because their table can be rebuilt from their records.
     fn copy_producers(&self, log: &LogEntry, copy: &mut LogCopy) -> Result<(), BackupError> {
-        if !self.own(copy.needs_producers())? {
+        if !self.own(copy.prepare_for_producers())? {
             return Ok(());
         }
         let table = match self.source.saved_producers(log, copy.offsets().end) {

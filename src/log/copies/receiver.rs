@@ -232,8 +232,9 @@ impl Receiver {
         Ok(())
     }
 
-    /// Whether the copy needs the producer table of its source, since compaction has removed frames of producers.
-    pub(in crate::log) fn needs_producers(&mut self) -> Result<bool, LogError> {
+    /// Ends the open pack, and returns whether the copy needs the producer table of its source. It does if compaction
+    /// has removed frames of producers.
+    pub(in crate::log) fn prepare_for_producers(&mut self) -> Result<bool, LogError> {
         self.end_pack()?;
         transfer::is_needed(&self.log)
     }

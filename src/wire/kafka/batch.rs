@@ -153,7 +153,8 @@ impl RecordBatch {
     pub(crate) fn prepare_plain(&mut self) {
         if !self.is_compressed()
             && let Ok(base_ms) = u64::try_from(self.base_timestamp)
-            && let Some(records) = StorableRecords::check_plain(self.records.clone(), base_ms)
+            && let Some(records) =
+                StorableRecords::check_uncompressed(self.records.clone(), base_ms)
             && records.summary().n_records == self.n_records as u64
         {
             self.storable = Some(Box::new(records));

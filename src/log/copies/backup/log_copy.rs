@@ -93,9 +93,10 @@ impl LogCopy {
         self.log().pack_status().purged_to
     }
 
-    /// Whether the copy needs the producer table of its source to recognize retries after a restore.
-    pub(crate) fn needs_producers(&mut self) -> Result<bool, LogError> {
-        Ok(!self.is_default && self.is_whole() && self.receiver.needs_producers()?)
+    /// Returns whether the copy needs the producer table of its source to recognize retries after a restore. To find
+    /// that out, it may end the open pack.
+    pub(crate) fn prepare_for_producers(&mut self) -> Result<bool, LogError> {
+        Ok(!self.is_default && self.is_whole() && self.receiver.prepare_for_producers()?)
     }
 
     /// Saves the producer table of the source, after the last frames.

@@ -86,7 +86,7 @@ impl Sample {
     /// Makes a sample that is an uncompressed batch.
     fn plain(produced: &[Produced], producer: Option<ProducerStamp>) -> Sample {
         let base_ms = produced[0].timestamp_ms;
-        let compressed = StorableRecords::check_plain(producer::encode(produced), base_ms);
+        let compressed = StorableRecords::check_uncompressed(producer::encode(produced), base_ms);
         assert!(compressed.is_some(), "the records are too few for an uncompressed batch");
         Sample { compressed, ..Sample::of(produced, None, producer) }
     }

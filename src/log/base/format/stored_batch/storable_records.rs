@@ -50,7 +50,7 @@ impl StorableRecords {
     }
 
     /// Like [`StorableRecords::check`] for records that aren't compressed. They stay in their buffer.
-    pub(crate) fn check_plain(
+    pub(crate) fn check_uncompressed(
         plain: impl AsRef<[u8]> + Send + Sync + 'static,
         base_timestamp_ms: u64,
     ) -> Option<StorableRecords> {
