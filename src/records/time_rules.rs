@@ -8,6 +8,9 @@ use std::time::Duration;
 use super::new_record::NewRecord;
 use crate::log::{MAX_TIME_AHEAD, Reserved, TimeRules};
 
+/// The default of `serve --max-timestamp-ahead`.
+pub(crate) const DEFAULT_TIMESTAMP_AHEAD: Duration = Duration::from_secs(3600);
+
 /// A timestamp that is further in the future than a limit allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TooFarAhead {

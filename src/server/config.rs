@@ -3,11 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::records::time_rules::DEFAULT_TIMESTAMP_AHEAD;
 use crate::security::tls::ServerTls;
 use crate::security::{Guard, ProviderKeys};
-
-/// The default of [`ServerConfig::max_timestamp_ahead`].
-const DEFAULT_TIMESTAMP_AHEAD: Duration = Duration::from_secs(3600);
 
 /// The most records in one request. Small records take more memory than the bytes of their request, so the limit on its
 /// length isn't enough.

@@ -25,7 +25,7 @@ const MAX_BYTES: u64 = 4 << 20;
 pub(super) const MAX_JSON_BYTES: usize = 8 << 20;
 
 /// When a search ends its page. Few responses are read at a time, so a long search would hold up other readers.
-const MAX_SEARCH_TIME: Duration = Duration::from_secs(1);
+pub(super) const MAX_SEARCH_TIME: Duration = Duration::from_secs(1);
 
 /// Applies defaults and limits to the size that a client asks for: records and bytes.
 pub(super) fn size(limit: Option<u64>, max_bytes: Option<u64>) -> (u64, u64) {

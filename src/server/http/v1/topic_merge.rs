@@ -13,9 +13,10 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::chunk::add_decoded;
+use super::page::MAX_SEARCH_TIME;
 use crate::records::filter::RecordFilter;
 use crate::service::{
     DecodedFields, Decoder, Found, LogHandle, Missing, Offset, Record, ScanLimits, ServiceError,
@@ -33,9 +34,6 @@ const MAX_HELD_BYTES: usize = 8 << 20;
 
 /// Each scan of a partition asks for this many times the records of the scan before it.
 const SCAN_GROWTH: usize = 8;
-
-/// When a search ends its page. Few responses are read at a time, so a long search would hold up other readers.
-const MAX_SEARCH_TIME: Duration = Duration::from_secs(1);
 
 /// One log of a topic, and the offsets that are still to be read in it.
 #[derive(Clone, Debug)]
