@@ -150,7 +150,7 @@ impl RecordBatch {
     }
 
     /// Gives an uncompressed batch [`RecordBatch::storable`], if it could be a stored batch.
-    pub(crate) fn prepare_plain(&mut self) {
+    pub(crate) fn prepare_uncompressed(&mut self) {
         if !self.is_compressed()
             && let Ok(base_ms) = u64::try_from(self.base_timestamp)
             && let Some(records) =

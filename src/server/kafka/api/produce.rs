@@ -169,7 +169,7 @@ async fn submit_batch(
     let requires_keys = is_compacted(call, name);
 
     if !requires_keys && !is_compressed && stored_batches::wants_uncompressed(call, name, &batch) {
-        batch.prepare_plain();
+        batch.prepare_uncompressed();
     }
     // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
     let (records, checked, _memory) = if let Some(records) = batch.storable.take()
