@@ -239,81 +239,29 @@ pub(crate) fn bad_filter(reason: &str) -> Status {
     with_code(Code::InvalidArgument, "bad_filter", reason, "correct the filter")
 }
 
-impl MessageLimits for extended::ProduceBatchResponse {}
-impl MessageLimits for extended::ConsumeBatchResponse {}
-impl MessageLimits for extended::GetLogResponse {}
-impl MessageLimits for extended::ReadFramesRequest {}
-impl MessageLimits for extended::ReadFramesResponse {}
-impl MessageLimits for extended::GetCatalogRequest {}
-impl MessageLimits for extended::CatalogPart {}
-impl MessageLimits for v1::GetOutcomesRequest {}
-impl MessageLimits for v1::GetOutcomesResponse {}
-impl MessageLimits for extended::Topic {}
-impl MessageLimits for extended::CreateTopicRequest {}
-impl MessageLimits for v1::DeleteTopicRequest {}
-impl MessageLimits for v1::DeleteTopicResponse {}
-impl MessageLimits for v1::GetTopicRequest {}
-impl MessageLimits for v1::ListTopicsRequest {}
-impl MessageLimits for extended::ListTopicsResponse {}
-impl MessageLimits for v1::ProduceResponse {}
-impl MessageLimits for v1::ProduceBatchResponse {}
-impl MessageLimits for v1::ConsumeRequest {}
-impl MessageLimits for v1::ConsumeResponse {}
-impl MessageLimits for v1::ConsumeBatchRequest {}
-impl MessageLimits for v1::ConsumeBatchResponse {}
-impl MessageLimits for v1::GetServersRequest {}
-impl MessageLimits for v1::GetServersResponse {}
-impl MessageLimits for v1::GetLogRequest {}
-impl MessageLimits for v1::GetLogResponse {}
-impl MessageLimits for v1::GetClusterRequest {}
-impl MessageLimits for v1::GetClusterResponse {}
-impl MessageLimits for v1::ChangeClusterRequest {}
-impl MessageLimits for v1::ChangeClusterResponse {}
-impl MessageLimits for v1::LogSummary {}
-impl MessageLimits for v1::CreateLogRequest {}
-impl MessageLimits for v1::DeleteLogRequest {}
-impl MessageLimits for v1::DeleteLogResponse {}
-impl MessageLimits for v1::TruncateLogRequest {}
-impl MessageLimits for v1::TruncateLogResponse {}
-impl MessageLimits for v1::ListLogsRequest {}
-impl MessageLimits for v1::ListLogsResponse {}
-impl MessageLimits for v1::SetCursorsResponse {}
-impl MessageLimits for v1::DeleteCursorRequest {}
-impl MessageLimits for v1::DeleteCursorResponse {}
-impl MessageLimits for v1::ListCursorsRequest {}
-impl MessageLimits for v1::ListCursorsResponse {}
-impl MessageLimits for extended::LogSummary {}
-impl MessageLimits for extended::CreateLogRequest {}
-impl MessageLimits for extended::ListLogsResponse {}
-impl MessageLimits for extended::SetCursorsResponse {}
-impl MessageLimits for extended::ListCursorsResponse {}
-impl MessageLimits for v1::ListGroupsRequest {}
-impl MessageLimits for v1::ListGroupsResponse {}
-impl MessageLimits for v1::GetGroupRequest {}
-impl MessageLimits for extended::Group {}
-impl MessageLimits for v1::ResetGroupRequest {}
-impl MessageLimits for v1::ResetGroupResponse {}
-impl MessageLimits for v1::DeleteGroupRequest {}
-impl MessageLimits for v1::DeleteGroupResponse {}
-impl MessageLimits for v1::ResetGroupOffsetsRequest {}
-impl MessageLimits for v1::DeleteGroupOffsetsRequest {}
-impl MessageLimits for v1::ListTransactionsRequest {}
-impl MessageLimits for v1::ListTransactionsResponse {}
-impl MessageLimits for v1::BeginRestoreResponse {}
-impl MessageLimits for v1::CheckRestoreResponse {}
-impl MessageLimits for v1::RestoreChunk {}
-impl MessageLimits for v1::RestoreResponse {}
-impl MessageLimits for v1::AbortTransactionRequest {}
-impl MessageLimits for v1::AbortTransactionResponse {}
-impl MessageLimits for v1::GetRollbackRequest {}
-impl MessageLimits for v1::GetRollbackResponse {}
-impl MessageLimits for v1::GetHealthRequest {}
-impl MessageLimits for extended::GetHealthResponse {}
-impl MessageLimits for v1::BucketRequest {}
-impl MessageLimits for v1::BucketStatus {}
-impl MessageLimits for v1::TakeOverPreview {}
-impl MessageLimits for v1::ReadFramesRequest {}
-impl MessageLimits for v1::ReadFramesResponse {}
+/// Lists the messages of a module that are decoded without a check.
+macro_rules! no_limits {
+    ($module:ident: $($message:ident),*) => { $(impl MessageLimits for $module::$message {})* };
+}
+
+no_limits! {
+    v1: AbortTransactionRequest, AbortTransactionResponse, BeginRestoreResponse, BucketRequest, BucketStatus,
+    ChangeClusterRequest, ChangeClusterResponse, CheckRestoreResponse, ConsumeBatchRequest, ConsumeBatchResponse,
+    ConsumeRequest, ConsumeResponse, CreateLogRequest, DeleteCursorRequest, DeleteCursorResponse,
+    DeleteGroupOffsetsRequest, DeleteGroupRequest, DeleteGroupResponse, DeleteLogRequest, DeleteLogResponse,
+    DeleteTopicRequest, DeleteTopicResponse, GetClusterRequest, GetClusterResponse, GetGroupRequest, GetHealthRequest,
+    GetLogRequest, GetLogResponse, GetOutcomesRequest, GetOutcomesResponse, GetRollbackRequest, GetRollbackResponse,
+    GetServersRequest, GetServersResponse, GetTopicRequest, ListCursorsRequest, ListCursorsResponse, ListGroupsRequest,
+    ListGroupsResponse, ListLogsRequest, ListLogsResponse, ListTopicsRequest, ListTransactionsRequest,
+    ListTransactionsResponse, LogSummary, ProduceBatchResponse, ProduceResponse, ReadFramesRequest, ReadFramesResponse,
+    ResetGroupOffsetsRequest, ResetGroupRequest, ResetGroupResponse, RestoreChunk, RestoreResponse, SetCursorsResponse,
+    TakeOverPreview, TruncateLogRequest, TruncateLogResponse
+}
+no_limits! {
+    extended: CatalogPart, ConsumeBatchResponse, CreateLogRequest, CreateTopicRequest, GetCatalogRequest,
+    GetHealthResponse, GetLogResponse, Group, ListCursorsResponse, ListLogsResponse, ListTopicsResponse, LogSummary,
+    ProduceBatchResponse, ReadFramesRequest, ReadFramesResponse, SetCursorsResponse, Topic
+}
 
 #[cfg(test)]
 mod tests {

@@ -194,15 +194,14 @@ impl RecordBatch {
 
     fn decode_record(
         &self,
-        rest: &mut Fields<'_>,
+        records: &mut Fields<'_>,
         number: usize,
         n_headers: &mut usize,
     ) -> Parsed<NewRecord> {
-        let RecordFields {
-            timestamp_delta, key, value, n_headers: count, headers: mut fields, ..
-        } = rest.record(Some(number as i64))?;
+        let RecordFields { timestamp_delta, key, value, n_headers: count, mut rest, .. } =
+            records.record(Some(number as i64))?;
         *n_headers = n_headers.saturating_add(count);
-        if *n_headers > MAX_HEADERS || count > fields.0.len() {
+        if *n_headers > MAX_HEADERS || count > rest.0.len() {
             return Err("has too many headers");
         }
 
@@ -214,9 +213,9 @@ impl RecordBatch {
             let created_ms = (!is_exact).then_some(created_ms);
             let reserved =
                 Reserved { is_value_null: value.is_none(), created_ms, ..Reserved::default() };
-            decode_headers(&mut fields, count, reserved)?
+            decode_headers(&mut rest, count, reserved)?
         };
-        if !fields.0.is_empty() {
+        if !rest.0.is_empty() {
             return Err(MALFORMED);
         }
 

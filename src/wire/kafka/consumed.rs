@@ -280,16 +280,16 @@ impl ConsumedBatch {
     }
 
     /// Decodes the next record, up to its headers.
-    fn decode<'a>(&self, rest: &mut Fields<'a>) -> Option<ConsumedRecord<'a>> {
-        let RecordFields { timestamp_delta, offset_delta, key, value, n_headers, headers, .. } =
-            rest.record(None).ok()?;
+    fn decode<'a>(&self, records: &mut Fields<'a>) -> Option<ConsumedRecord<'a>> {
+        let RecordFields { timestamp_delta, offset_delta, key, value, n_headers, rest, .. } =
+            records.record(None).ok()?;
         let created_ms = self.base_timestamp.wrapping_add(timestamp_delta);
         Some(ConsumedRecord {
             offset: self.base_offset.checked_add_signed(offset_delta)?,
             timestamp_ms: self.append_time.unwrap_or(created_ms),
             key,
             value,
-            headers: ConsumedHeaders { n_left: n_headers, rest: headers },
+            headers: ConsumedHeaders { n_left: n_headers, rest },
         })
     }
 }

@@ -15,7 +15,7 @@ pub(crate) struct RecordFields<'a, const SHORTEST: bool> {
     pub(crate) value: Option<&'a [u8]>,
     pub(crate) n_headers: usize,
     /// The rest of the record. The caller reads the headers from it, and checks that nothing remains.
-    pub(crate) headers: Fields<'a, SHORTEST>,
+    pub(crate) rest: Fields<'a, SHORTEST>,
 }
 
 /// The unread bytes of a batch or of a record. With `SHORTEST`, a number is malformed unless it has its shortest form.
@@ -30,26 +30,18 @@ impl<'a, const SHORTEST: bool> Fields<'a, SHORTEST> {
         &mut self,
         expected_delta: Option<i64>,
     ) -> Parsed<RecordFields<'a, SHORTEST>> {
-        let Some(&[attributes, ref rest @ ..]) = self.bytes()? else { return Err(MALFORMED) };
-        let mut fields = Fields::<SHORTEST>(rest);
-        let timestamp_delta = fields.varint()?;
-        let offset_delta = fields.varint()?;
+        let Some(&[attributes, ref bytes @ ..]) = self.bytes()? else { return Err(MALFORMED) };
+        let mut rest = Fields::<SHORTEST>(bytes);
+        let timestamp_delta = rest.varint()?;
+        let offset_delta = rest.varint()?;
         if expected_delta.is_some_and(|expected| expected != offset_delta) {
             return Err("has the wrong offset");
         }
 
-        let key = fields.bytes()?;
-        let value = fields.bytes()?;
-        let n_headers = usize::try_from(fields.varint()?).map_err(|_| MALFORMED)?;
-        Ok(RecordFields {
-            attributes,
-            timestamp_delta,
-            offset_delta,
-            key,
-            value,
-            n_headers,
-            headers: fields,
-        })
+        let key = rest.bytes()?;
+        let value = rest.bytes()?;
+        let n_headers = usize::try_from(rest.varint()?).map_err(|_| MALFORMED)?;
+        Ok(RecordFields { attributes, timestamp_delta, offset_delta, key, value, n_headers, rest })
     }
 
     /// Reads the name and the value of a header.

@@ -95,28 +95,20 @@ impl<'a> KafkaRecords<'a> {
 
     #[inline(always)]
     fn next_without_headers(&mut self) -> Parsed<NewRecord<'a>> {
-        let record = self.rest.record(Some(self.n_records.cast_signed()));
-        let Ok(RecordFields {
-            attributes: 0,
-            timestamp_delta,
-            key,
-            value,
-            n_headers,
-            mut headers,
-            ..
-        }) = record
-        else {
+        let number = self.n_records.cast_signed();
+        let Ok(record @ RecordFields { attributes: 0, .. }) = self.rest.record(Some(number)) else {
             return Err(MALFORMED);
         };
+        let RecordFields { timestamp_delta, key, value, n_headers, mut rest, .. } = record;
         let timestamp_ms =
             self.base_timestamp_ms.checked_add_signed(timestamp_delta).ok_or(MALFORMED)?;
         let timestamp_us = Some(timestamp_ms.checked_mul(1000).ok_or(MALFORMED)?);
 
         self.n_headers = 0;
         if n_headers > 0 || value.is_none() {
-            self.read_headers(&mut headers, n_headers, value.is_none())?;
+            self.read_headers(&mut rest, n_headers, value.is_none())?;
         }
-        if !headers.0.is_empty() {
+        if !rest.0.is_empty() {
             return Err(MALFORMED);
         }
 
