@@ -12,7 +12,7 @@ use serde::de::IgnoredAny;
 use super::number::Number;
 use super::verdict::SchemaError;
 
-/// The same as in the parser of `decoding`. It bounds each recursion over a tree.
+/// The limit of serde_json, with which `decoding` parses schemas. It bounds each recursion over a tree.
 pub(super) const MAX_DEPTH: usize = 127;
 
 pub(super) type Object = BTreeMap<Arc<str>, Value>;
