@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::thread;
+use std::time::Instant;
 
 use proglog::log::member::{Boundary, Entry, EntryId, MemberLog, Payload};
 use proglog::log::{
@@ -53,6 +54,7 @@ fn a_commit_waits_for_no_sync() {
     let gate = disk.hold_others(Call::Sync);
     thread::scope(|scope| {
         let users = log.committed();
+        let started = Instant::now();
         let waiting = scope.spawn(move || users.wait_for(Offset(0), PATIENCE));
         let syncing = scope.spawn(|| log.sync());
         let is_syncing = gate.wait_for(1);
@@ -61,6 +63,7 @@ fn a_commit_waits_for_no_sync() {
         let durable = log.durable_offset();
         gate.open();
         assert!(is_syncing && is_committed, "{is_syncing}, {is_committed}");
+        assert!(started.elapsed() < PATIENCE / 2, "only its timeout has ended the wait");
         assert_eq!(durable, Offset(0), "the sync still runs");
         assert_eq!(syncing.join().expect("no panic").expect("a sync"), Offset(1));
     });

@@ -151,6 +151,7 @@ fn who_waits_for_a_record_is_woken_by_it() {
     let dir = LogDir::new();
     let log = Log::open(&dir.path(), small_segments()).expect("a new log");
     assert!(!log.wait_for(Offset(0), Duration::from_millis(20)), "nothing is there yet");
+    let started = Instant::now();
     thread::scope(|scope| {
         let waiting: Vec<_> = (0..4)
             .map(|offset| {
@@ -169,6 +170,7 @@ fn who_waits_for_a_record_is_woken_by_it() {
         assert!(waiting.into_iter().all(|waiting| waiting.join().expect("a result")));
         assert!(outside.join().expect("a result"));
     });
+    assert!(started.elapsed() < PATIENCE / 2, "only its timeout has ended a wait");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::cli::http::call;
 use crate::cli::logs::assert_fails;
 use crate::cli::support::Place;
 use crate::servers::Servers;
-use crate::waiting::poll_until;
+use crate::waiting::{SHORT_PATIENCE, retry, wait_until};
 
 /// What is left of [`fill`] after compaction.
 const LEFT: &str = "0 298 299 300 ";
@@ -33,8 +33,9 @@ fn saved_bytes(place: &Place, flags: &str) -> u64 {
 }
 
 #[track_caller]
-fn wait_for_packer(condition: impl FnMut() -> bool) {
-    poll_until("the packer has done it", Duration::from_millis(100), condition);
+fn wait_for_packer(mut condition: impl FnMut() -> bool) {
+    let attempt = || condition().then_some(()).ok_or_else(String::new);
+    retry("the packer has done it", Duration::from_millis(100), 2 * SHORT_PATIENCE, attempt);
 }
 
 #[test]
@@ -204,7 +205,7 @@ fn a_follower_does_not_count_truncated_records_as_compacted() {
     servers.flags[0].extend(["--segment-bytes", "1KiB"].map(str::to_owned));
     let servers = block_on(servers.start_first(3));
     if block_on(servers.leader()) != 0 {
-        wait_for_packer(|| block_on(servers.run(0, "cluster lead a")).is_ok());
+        wait_until("a leads", || block_on(servers.run(0, "cluster lead a")).is_ok());
     }
     let place = Place::new();
     let to = &format!(" --server {}", servers.grpc[0]);

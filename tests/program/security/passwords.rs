@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::callers::Callers;
 use crate::security::server::{Caller, Mode, Server, basic};
-use crate::waiting::{PATIENCE, SHORT_PATIENCE};
+use crate::waiting::SHORT_PATIENCE;
 
 const POLICY: &str = "p, ann, *, produce\np, ann, *, consume\np, bob, *, consume\n";
 
@@ -42,7 +42,7 @@ async fn an_idle_tailing_reader_ends_with_its_password_and_others_go_on() {
         reader.next_chunk().await.expect("the first record");
     }
     server.edit_users("add ann", "new");
-    let ended = timeout(PATIENCE, ann.next_chunk()).await.expect("the end of the stream");
+    let ended = timeout(SHORT_PATIENCE, ann.next_chunk()).await.expect("the end of the stream");
     assert_eq!(ended.expect_err("a rejection").code(), "unauthenticated");
     server.log.append(Batch::of(NewRecord::new("more"))).await.expect("appended");
     assert!(bob.next_chunk().await.expect("the next record").is_some());
@@ -62,7 +62,7 @@ async fn an_idle_stream_of_appends_ends_with_its_user() {
     let mut responses = responses.expect("a stream").into_inner();
     assert_eq!(responses.message().await.expect("a response").expect("one").offset, 1);
     server.edit_users("remove ann", "");
-    let ended = timeout(PATIENCE, responses.message()).await.expect("the end of the stream");
+    let ended = timeout(SHORT_PATIENCE, responses.message()).await.expect("the end of the stream");
     assert_eq!(ended.expect_err("a rejection").code(), tonic::Code::Unauthenticated);
 }
 

@@ -32,7 +32,7 @@ use tower::ServiceExt;
 use crate::callers::{AUDIENCE, Callers, write};
 use crate::in_process::{self, defaults, local_log};
 use crate::raw::Raw;
-use crate::waiting::PATIENCE;
+use crate::waiting::{PATIENCE, SHORT_PATIENCE};
 
 /// The ways in which callers can authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,7 +125,7 @@ impl<'a> Caller<'a> {
 
     /// Makes a request over HTTP, and returns status and body; `None` if the connection is rejected.
     pub(crate) async fn http(&self, method: &str, path: &str) -> Option<(u16, String)> {
-        let response = timeout(PATIENCE, self.http_in_time(method, path)).await;
+        let response = timeout(SHORT_PATIENCE, self.http_in_time(method, path)).await;
         response.expect("a response, or the end of the connection")
     }
 
@@ -186,7 +186,7 @@ impl<'a> Caller<'a> {
             let mut responses = client.server_streaming(request, method, Raw).await?.into_inner();
             responses.message().await
         };
-        let response = timeout(PATIENCE, call).await;
+        let response = timeout(SHORT_PATIENCE, call).await;
         match response.unwrap_or_else(|_| panic!("no response from {path}")) {
             Ok(_) => Ok((Code::Ok, String::new())),
             Err(status) if is_of_transport(&status) => Err(format!("{status:?}")),
