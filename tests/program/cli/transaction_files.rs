@@ -45,7 +45,7 @@ fn a_dump_shows_the_number_and_the_outcome_of_each_record() {
 }
 
 #[test]
-fn without_its_file_of_outcomes_a_log_is_damaged_and_shows_only_uncompressed_records() {
+fn without_its_file_of_outcomes_a_log_is_damaged_and_shows_only_plain_records() {
     let place = golden();
     place.run("verify --all").success();
     fs::remove_file(place.log().join(ORDERS).join("outcomes")).expect("removed");

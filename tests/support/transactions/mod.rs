@@ -52,7 +52,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Whether the batches of the results that are stored as they came are plain ones. A topic stores only one kind.
+    /// Whether the results' batches that are stored as they came are uncompressed. A topic stores only one kind.
     const fn has_uncompressed_batches(self) -> bool {
         self.seed % 2 == 1
     }

@@ -94,7 +94,7 @@ fn storable(records: &[Record]) -> Batch {
 }
 
 /// Like [`storable`], without compression.
-fn storable_plain(records: &[Record]) -> Batch {
+fn storable_uncompressed(records: &[Record]) -> Batch {
     let padding =
         ("padding".to_owned(), Some(vec![b'.'; UNCOMPRESSED_BATCH_BYTES / records.len()]));
     let padded =
@@ -254,10 +254,10 @@ impl Producer {
         plan: Plan,
     ) -> Request<u64> {
         let producer = (self.epoch.0, self.epoch.1, self.sequences[output as usize]);
-        let stays_plain = output == Output::Results && plan.has_uncompressed_batches();
+        let is_uncompressed = output == Output::Results && plan.has_uncompressed_batches();
         let batch = match producer.2 {
-            sequence if stays_plain && sequence % 24 == 2 => storable_plain(records),
-            sequence if !stays_plain && sequence % 3 == 1 => storable(records),
+            sequence if is_uncompressed && sequence % 24 == 2 => storable_uncompressed(records),
+            sequence if !is_uncompressed && sequence % 3 == 1 => storable(records),
             _ => Batch::of(records),
         };
         let batch = Batch { attributes: TRANSACTIONAL | batch.attributes, producer, ..batch };
