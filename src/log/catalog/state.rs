@@ -199,7 +199,7 @@ impl Catalog {
 
     /// See [`LogEntry::deleted_to`]. It is 0 for a log that doesn't exist.
     pub(crate) fn deleted_to(&self, name: &LogName) -> Offset {
-        // Each fetch asks this for each of its partitions, and the lookup is most of an idle partition's cost.
+        // Each fetch asks this for each of its partitions, and most catalogs have nothing to look up.
         if !self.has_deleted_records {
             return Offset(0);
         }
