@@ -133,7 +133,8 @@ fn complete(
     let is_log_typed = matches.value_source("log") == Some(ValueSource::CommandLine);
     if let Command::Restore(args) = &mut cli.command {
         // As for a backup, a default must not leave logs out.
-        args.only = cli.global.log.take().filter(|_| is_log_typed);
+        let log = cli.global.log.take();
+        args.only = if is_log_typed { log } else { None };
     } else if !target_flags(name).contains(&LOG) {
         if is_log_typed {
             let hint = format!("it is for {}", commands_with(LOG).join(", "));
