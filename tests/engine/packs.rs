@@ -10,11 +10,11 @@ use std::time::Duration;
 use std::{env, fs};
 
 use proglog::log::{
-    Append, CommitPolicy, Header, Log, LogConfig, LogError, LogReader, NewRecord, Offset,
-    PackOptions, Record, SyncPolicy, Verdict,
+    Append, CommitPolicy, Header, Log, LogConfig, LogError, NewRecord, Offset, PackOptions, Record,
+    SyncPolicy,
 };
 
-use crate::support::{LogDir, bases, copy_dir, records, seed, snapshot, verify};
+use crate::support::{LogDir, records, seed, snapshot, verify};
 
 const RETAIN_US: u64 = 1000;
 
@@ -269,6 +269,9 @@ fn segments_of_the_go_original_stay_as_they_are() {
 #[test]
 #[cfg(feature = "zstd")]
 fn packs_have_the_bytes_of_their_golden_files() {
+    use crate::support::{bases, copy_dir};
+    use proglog::log::{LogReader, Verdict};
+
     for (name, compress) in [("packs-raw", false), ("packs-zstd", true)] {
         let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name);
         let dir = LogDir::quick();
