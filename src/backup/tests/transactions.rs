@@ -9,9 +9,10 @@ use super::disk_call::Call;
 use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{BACKUP, Options, pass, with_options, with_pass};
+use crate::backup::{BackupError, BackupPass, Outcome};
 use crate::log::copies::backup::test_source::{TestSource, describe};
 use crate::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, StorageFile};
-use crate::log::{CatalogReader, LogError};
+use crate::log::{CatalogReader, LogError, Offset};
 
 fn back_up(source: &TestSource, disk: &MemoryDisk) {
     drop(pass(source.path(), disk).unwrap());
@@ -80,13 +81,30 @@ fn a_backup_that_ends_at_any_call_restores_as_one_of_two_cuts() {
     }
 }
 
-/// Copies frames and outcomes, like a pass that is killed before it writes its catalog.
+/// Copies frames and outcomes, like an attempt that ends before it writes its catalog.
+fn attempt(pass: &BackupPass<'_>, outcome: &mut Outcome) -> Result<(), BackupError> {
+    pass.source.list(None)?.iter().try_for_each(|log| {
+        let checked = pass.check(log, &pass.backup.catalog().unwrap())?;
+        pass.copy(checked, false, outcome).map(drop)
+    })
+}
+
 fn copy_without_catalog(source: &TestSource, disk: &MemoryDisk) {
-    let copied = with_pass(source.path(), disk, |pass, outcome| {
-        for log in pass.source.list(None)? {
-            let checked = pass.check(&log, &pass.backup.catalog().unwrap())?;
-            pass.copy(checked, false, outcome)?;
-        }
+    drop(with_pass(source.path(), disk, attempt).unwrap());
+}
+
+#[test]
+fn a_second_attempt_begins_where_its_source_does_although_a_transaction_was_open() {
+    let source = TestSource::new();
+    let open = vec![("a", source.join("a"))];
+    let copied = with_pass(source.path(), &MemoryDisk::new(true), |pass, outcome| {
+        attempt(pass, outcome)?;
+        ["x", "y", "z"].into_iter().for_each(|value| source.append("a", 0, value));
+        source.commit(&open);
+        source.truncate("a", 2);
+        attempt(pass, outcome)?;
+        let copy = outcome.logs.iter().rfind(|log| log.name.as_str() == "a").unwrap();
+        assert_eq!(copy.offsets, Some(Offset(2)..Offset(3)), "a GAP stands for removed records");
         Ok(())
     });
     drop(copied.unwrap());

@@ -152,6 +152,8 @@ impl LogCopy {
         let mut gap = log.begin_pack(false, ONLY_GAPS, Default::default())?;
         gap.put_copied(&Frames { next: start, ..Frames::default() }, true)?;
         log.append_pack(gap)?;
+        // Pruning would otherwise stop at a transaction that was open when an earlier attempt saw the source.
+        log.raise_trimmed_to(start);
         self.prune(start)
     }
 
