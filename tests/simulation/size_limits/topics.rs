@@ -10,6 +10,8 @@ pub(super) const LIMIT_BYTES: u64 = 16 << 10;
 /// What a server may add for its headers: to each batch, and to each record that it stores uncompressed.
 const BATCH_OVERHEAD_BYTES: u64 = 256;
 const RECORD_OVERHEAD_BYTES: u64 = 64;
+/// What it may add beyond that to a batch that it compresses, since a slow producer's batches each get a pack.
+const PACK_OVERHEAD_BYTES: u64 = 128;
 
 /// The number of zstd in the attributes of a batch.
 const ZSTD: i16 = 4;
@@ -65,7 +67,7 @@ impl Kind {
         let record_overhead = records.len() as u64 * RECORD_OVERHEAD_BYTES;
         let n_bytes = match self {
             Kind::Plain | Kind::Table => batch.records.len() as u64 + record_overhead,
-            Kind::Packed => compressed.len() as u64 + record_overhead,
+            Kind::Packed => compressed.len() as u64 + record_overhead + PACK_OVERHEAD_BYTES,
             Kind::Documents | Kind::Events => {
                 batch.attributes = ZSTD;
                 batch.records = compressed;
