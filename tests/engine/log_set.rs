@@ -183,11 +183,17 @@ fn of_racing_updates_of_a_cursor_one_wins() {
 fn an_unlisted_directory_is_reported_and_never_removed() {
     let dir = LogDir::quick();
     let name = LogName::new("a").expect("a name");
-    let logs = LogSet::open(&dir.path(), config()).expect("logs");
+    let disk = Disk::default();
+    let logs = LogSet::open_on(Arc::new(disk.clone()), &dir.path(), config()).expect("logs");
     logs.create(&name, LogSettings::default()).expect("created");
     let unlisted = dir.path().join("logs/a@0123456789abcdef");
     std::fs::create_dir(&unlisted).expect("a directory");
-    logs.delete(&name).expect("deleted");
+
+    // The next start has to finish this deletion, and so searches all directories for the log's.
+    disk.fail_next(Call::Remove, 5);
+    logs.delete(&name).expect_err("the disk has failed");
+    drop(logs);
+    let logs = LogSet::open(&dir.path(), config()).expect("logs");
     assert_eq!(logs.catalog().unlisted().expect("a list"), [unlisted], "REMOVED");
 }
 

@@ -204,16 +204,19 @@ pub(crate) fn obstacles(seed: u64) -> Outcome {
     Ok("each left the file as it was".to_owned())
 }
 
-/// The peers' segment has other records with valid checksums: those of the log before. They keep their first frame, or
-/// else they would know that the store isn't their own.
+/// The peers' segment has other records with valid checksums. They keep their first frame, or else they would know that
+/// the store isn't their own. The other records come from a later log, since older ones would be out of order.
 fn diverged_peers(scene: &mut Scene) {
+    let [hurt, leader, other] = scene.begin_log(LogSettings::default());
+    scene.append_segment("a b c");
+    let own = (scene.name.clone(), scene.id, std::mem::take(&mut scene.history));
     let [_, source, _] = scene.begin_log(LogSettings::default());
     scene.append_segment("a b c");
     let store = scene.store(source, 0);
     let foreign = scene.bytes(source, &store);
     let second = 8 + u64::from_be_bytes(*foreign.first_chunk().expect("a frame")) as usize;
-    let [hurt, leader, other] = scene.begin_log(LogSettings::default());
-    scene.append_segment("a b c");
+
+    (scene.name, scene.id, scene.history) = own;
     for node in [leader, other] {
         let store = scene.store(node, 0);
         assert_eq!(scene.bytes(node, &store).len(), foreign.len());
