@@ -12,7 +12,7 @@ use super::{BACKUP, Options, pass, with_options, with_pass};
 use crate::backup::{BackupError, BackupPass, Outcome};
 use crate::log::copies::backup::test_source::{TestSource, describe};
 use crate::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, StorageFile};
-use crate::log::{CatalogReader, LogError, Offset};
+use crate::log::{CatalogReader, LogError, LogName, Offset};
 
 fn back_up(source: &TestSource, disk: &MemoryDisk) {
     drop(pass(source.path(), disk).unwrap());
@@ -97,17 +97,19 @@ fn copy_without_catalog(source: &TestSource, disk: &MemoryDisk) {
 fn a_second_attempt_begins_where_its_source_does_although_a_transaction_was_open() {
     let source = TestSource::new();
     let open = vec![("a", source.join("a"))];
-    let copied = with_pass(source.path(), &MemoryDisk::new(true), |pass, outcome| {
+    let disk = MemoryDisk::new(true);
+    let copied = with_pass(source.path(), &disk, |pass, outcome| {
         attempt(pass, outcome)?;
         ["x", "y", "z"].into_iter().for_each(|value| source.append("a", 0, value));
         source.commit(&open);
         source.truncate("a", 2);
-        attempt(pass, outcome)?;
-        let copy = outcome.logs.iter().rfind(|log| log.name.as_str() == "a").unwrap();
-        assert_eq!(copy.offsets, Some(Offset(2)..Offset(3)), "a GAP stands for removed records");
-        Ok(())
+        attempt(pass, outcome)
     });
     drop(copied.unwrap());
+
+    let reader = CatalogReader::open_on(Arc::new(disk), Path::new(BACKUP)).unwrap();
+    let copy = reader.read(reader.load().unwrap().get(&LogName::new("a").unwrap()).unwrap());
+    assert_eq!(copy.unwrap().lowest_offset(), Offset(2), "the copy claims offsets without records");
 }
 
 #[test]

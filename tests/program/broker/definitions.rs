@@ -177,7 +177,7 @@ fn every_setting_reads_back_as_it_was_accepted_after_a_restart_a_failover_and_a_
     drop(servers);
     let mut broker = Broker::start();
     restore(&mut broker, &backup);
-    // A standalone server shows the one replica that it has.
+    // A standalone server has only one replica, so it shows this setting as 1.
     expected.insert("min.insync.replicas", vec![("min.insync.replicas", "1")]);
     assert_all(broker.address(), &expected);
     let described = block_on(broker.0.run(0, "topics describe pair")).expect("a topic");

@@ -205,7 +205,7 @@ pub(crate) fn obstacles(seed: u64) -> Outcome {
 }
 
 /// The peers' segment has other records with valid checksums. They keep their first frame, or else they would know that
-/// the store isn't their own. The other records come from a later log, since older ones would be out of order.
+/// the store isn't their own. The other records come from a later log, since older timestamps are rejected.
 fn diverged_peers(scene: &mut Scene) {
     let [hurt, leader, other] = scene.begin_log(LogSettings::default());
     scene.append_segment("a b c");

@@ -5,7 +5,7 @@
 //! | name | meaning |
 //! | --- | --- |
 //! | `segments_start` | where the oldest segment begins, even if its records count as removed |
-//! | `trimmed_to` | how far a cluster has agreed to remove records, even inside a segment; at most `first_local` |
+//! | `trimmed_to` | how far a cluster or a backup removes records, even inside a segment; at most `first_local` |
 //! | `first_local` | the first offset on the disk that isn't removed, even if DeleteRecords has deleted it |
 //! | `first_readable` | the first offset on the disk that is neither removed nor deleted |
 //! | `first_retained` | like `first_local`, but on the disk or in the bucket |

@@ -214,7 +214,7 @@ impl View {
         Ok(Some(start.evicted_end()?.min(self.append_offset())).filter(|end| offset < *end))
     }
 
-    /// Hides the records below `offset`, which the cluster has agreed to remove.
+    /// Hides the records below `offset`, which the cluster has agreed to remove, or which a backup has skipped.
     pub(in crate::log) fn raise_trimmed_to(&self, offset: Offset) {
         self.trimmed_to.fetch_max(offset.0, Ordering::AcqRel);
     }
