@@ -190,8 +190,9 @@ fn an_unlisted_directory_is_reported_and_never_removed() {
     std::fs::create_dir(&unlisted).expect("a directory");
 
     // The next start has to finish this deletion, and so searches all directories for the log's.
-    disk.fail_next(Call::Remove, 5);
+    disk.fail_after(1, Call::Remove, 5);
     logs.delete(&name).expect_err("the disk has failed");
+    logs.list().expect("a catalog").get(&name).expect_err("the catalog has the deletion");
     drop(logs);
     let logs = LogSet::open(&dir.path(), config()).expect("logs");
     assert_eq!(logs.catalog().unlisted().expect("a list"), [unlisted], "REMOVED");
