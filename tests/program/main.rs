@@ -26,6 +26,8 @@ mod telemetry;
 mod bucket_checks;
 #[path = "../support/callers.rs"]
 mod callers;
+#[path = "../support/fake_log.rs"]
+mod fake_log;
 #[path = "../support/in_process.rs"]
 mod in_process;
 #[path = "../support/interruptions.rs"]

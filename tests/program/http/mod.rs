@@ -26,7 +26,7 @@
 //! - `damage`: bytes that are not what was written
 //! - `kill`: the server killed while clients append
 //!
-//! `client`, `fake_log` and `support` are what these tests are made with.
+//! `client` and `support` are what these tests are made with.
 
 mod aborted_responses;
 mod about;
@@ -38,7 +38,6 @@ mod content_types;
 mod copies;
 mod cors;
 mod damage;
-mod fake_log;
 mod follow;
 mod foreign_pages;
 mod health;

@@ -9,7 +9,7 @@ use proglog::service::{
 };
 use proglog::telemetry::Metrics;
 
-use crate::http::fake_log::Fake;
+use crate::fake_log::Fake;
 use crate::http::support::{EVENTS, Server, defaults, produce_body, request_with};
 use crate::in_process::local_log;
 

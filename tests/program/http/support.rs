@@ -9,8 +9,8 @@ use proglog::server::ServerConfig;
 use proglog::service::CommitLog;
 use tokio::runtime::Runtime;
 
+pub(crate) use crate::fake_log::Fake;
 pub(crate) use crate::http::client::{Client, Response, request, request_with};
-pub(crate) use crate::http::fake_log::Fake;
 use crate::in_process;
 pub(crate) use crate::in_process::defaults;
 
