@@ -8,9 +8,10 @@ use proglog::service::{
     PendingAppend, Record, ScanLimits, ServiceError,
 };
 
-/// A log that stores nothing. Its functions handle appends and reads.
+/// A log that stores nothing. Its functions handle appends and reads, and see the limits of scans.
 pub(crate) struct Fake {
-    pub(crate) append: Box<dyn Fn(AppendAnswer) + Send + Sync>,
+    pub(crate) append: Box<dyn Fn(Batch, AppendAnswer) + Send + Sync>,
+    pub(crate) on_scan: Box<dyn Fn(ScanLimits) + Send + Sync>,
     pub(crate) read: fn(Offset) -> Result<Record, ServiceError>,
     pub(crate) refusal: Option<ServiceError>,
 }
@@ -19,7 +20,8 @@ impl Fake {
     /// Creates a log that gives each append this response, and has nothing to read.
     pub(crate) fn responding(response: Result<Appended, ServiceError>) -> Fake {
         Fake {
-            append: Box::new(move |waiting| waiting.give(response.clone())),
+            append: Box::new(move |_, waiting| waiting.give(response.clone())),
+            on_scan: Box::new(drop),
             read: |_| Err(ServiceError::Closed),
             refusal: None,
         }
@@ -30,7 +32,7 @@ impl Fake {
         let gate = Gate::default();
         let append = {
             let gate = gate.clone();
-            Box::new(move |waiting| gate.let_in(waiting))
+            Box::new(move |_, waiting| gate.let_in(waiting))
         };
         (Fake { append, ..Fake::responding(APPENDED) }, gate)
     }
@@ -64,9 +66,9 @@ impl Gate {
 }
 
 impl CommitLog for Fake {
-    async fn submit(&self, _: Batch) -> Result<PendingAppend, ServiceError> {
+    async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
         let (response, pending) = PendingAppend::new();
-        (self.append)(response);
+        (self.append)(batch, response);
         Ok(pending)
     }
 
@@ -74,7 +76,8 @@ impl CommitLog for Fake {
         (self.read)(offset)
     }
 
-    async fn scan(&self, from: Offset, _: ScanLimits) -> Result<Chunk, ServiceError> {
+    async fn scan(&self, from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError> {
+        (self.on_scan)(limits);
         let record = (self.read)(from)?;
         Ok(Chunk { next: from.next(), records: vec![record], missing: Vec::new() })
     }

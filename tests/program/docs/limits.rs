@@ -13,19 +13,21 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use proglog::cluster::{NodeConfig, Timing};
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
-use proglog::service::{Appended, Batch, CommitLog, Durability, LocalLogConfig, NewRecord, Offset};
+use proglog::service::{
+    Appended, Batch, CommitLog, Durability, LocalLogConfig, NewRecord, Offset, ServiceError,
+};
 use proglog::wire::v1::{self, log_client::LogClient};
 use prost::Message;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::timeout;
 use tonic::Code;
 use tonic::transport::Channel;
 
 use crate::docs::page::Page;
-use crate::docs::recording_log::{Asked, RecordingLog};
+use crate::fake_log::Fake;
 use crate::in_process::{Server, defaults, local_log};
 use crate::nodes::Nodes;
 use crate::waiting::{PATIENCE, until};
@@ -56,11 +58,6 @@ fn start() -> (TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");
     let log = Arc::new(local_log(dir.path(), LogConfig::default()));
     (dir, Server::of_log(log, defaults()))
-}
-
-fn start_recording() -> (UnboundedReceiver<Asked>, Server) {
-    let (asks, asked) = unbounded_channel();
-    (asked, Server::of_log(Arc::new(RecordingLog(asks)), defaults()))
 }
 
 impl Server {
@@ -309,7 +306,10 @@ async fn of_calls_and_bytes_in_flight_on_a_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_the_batches_of_a_stream() {
-    let (mut asked, server) = start_recording();
+    let (appends, mut asked) = unbounded_channel();
+    let append = Box::new(move |batch, response| drop(appends.send((batch, response))));
+    let log = Fake { append, ..Fake::responding(Err(ServiceError::Closed)) };
+    let server = Server::of_log(Arc::new(log), defaults());
     let [n_batches, n_bytes] = limits_of("batches of one `ProduceStream`")[..] else {
         panic!("two")
     };
@@ -322,7 +322,7 @@ async fn of_the_batches_of_a_stream() {
     for offset in (0..10).map(Offset) {
         while in_flight.len() < n_batches {
             let next = timeout(PATIENCE, asked.recv()).await.expect("as many as stated");
-            let Some(Asked::Append(batch, response)) = next else { panic!("no append") };
+            let (batch, response) = next.expect("an append");
             assert_eq!(batch.records.len(), 1);
             in_flight.push_back(response);
         }
@@ -338,10 +338,13 @@ async fn of_the_batches_of_a_stream() {
 
 #[tokio::test]
 async fn of_what_a_stream_reads_at_a_time() {
-    let (mut asked, server) = start_recording();
+    let (scans, mut asked) = unbounded_channel();
+    let on_scan = Box::new(move |limits| _ = scans.send(limits));
+    let log = Fake { on_scan, ..Fake::responding(Err(ServiceError::Closed)) };
+    let server = Server::of_log(Arc::new(log), defaults());
     let mut client = server.client().await;
     let mut scanned = async || match timeout(PATIENCE, asked.recv()).await {
-        Ok(Some(Asked::Scan(limits))) => limits.max_bytes,
+        Ok(Some(limits)) => limits.max_bytes,
         _ => panic!("no scan"),
     };
     let _stream = client.consume_stream(v1::ConsumeRequest::default()).await;

@@ -6,8 +6,7 @@
 //! - `reference`: the pages that are generated from the program
 //! - here: subcommands, pages, flags, links, source files, the README's example, the length of lines
 //!
-//! `page` reads the documentation. `failures` and `rejecting_log` provoke every error. `recording_log` and
-//! `nodes` are logs for `limits`.
+//! `page` reads the documentation, and `failures` lists every error.
 
 mod budgets;
 mod commands;
@@ -16,9 +15,7 @@ mod failures;
 mod library_example;
 mod limits;
 mod page;
-mod recording_log;
 mod reference;
-mod rejecting_log;
 
 use std::collections::BTreeSet;
 use std::path::Path;

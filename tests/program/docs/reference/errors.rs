@@ -16,7 +16,7 @@ use tonic_types::StatusExt;
 use super::{Markdown, names};
 use crate::docs::failures;
 use crate::docs::page::Page;
-use crate::docs::rejecting_log::RejectingLog;
+use crate::fake_log::Fake;
 use crate::in_process::{Server, defaults};
 
 impl Server {
@@ -61,7 +61,7 @@ async fn provoked() -> Rows {
     let mut rows = Rows::new();
     for failure in failures::all() {
         let code = failure.code();
-        let server = Server::of_log(Arc::new(RejectingLog(failure)), defaults());
+        let server = Server::of_log(Arc::new(Fake::responding(Err(failure))), defaults());
         let (http_code, http_status) = server.http_error().await;
         let (reason, grpc_status, numbers) = server.grpc_error().await;
         assert_eq!(http_code, code);
