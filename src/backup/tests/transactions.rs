@@ -83,10 +83,9 @@ fn a_backup_that_ends_at_any_call_restores_as_one_of_two_cuts() {
 
 /// Copies frames and outcomes, like an attempt that ends before it writes its catalog.
 fn attempt(pass: &BackupPass<'_>, outcome: &mut Outcome) -> Result<(), BackupError> {
-    pass.source.list(None)?.iter().try_for_each(|log| {
-        let checked = pass.check(log, &pass.backup.catalog().unwrap())?;
-        pass.copy(checked, false, outcome).map(drop)
-    })
+    let catalog = pass.backup.catalog().unwrap();
+    let logs = pass.source.list(None)?;
+    logs.iter().try_for_each(|log| pass.copy(pass.check(log, &catalog)?, false, outcome).map(drop))
 }
 
 fn copy_without_catalog(source: &TestSource, disk: &MemoryDisk) {
@@ -94,22 +93,36 @@ fn copy_without_catalog(source: &TestSource, disk: &MemoryDisk) {
 }
 
 #[test]
-fn a_second_attempt_begins_where_its_source_does_although_a_transaction_was_open() {
-    let source = TestSource::new();
-    let open = vec![("a", source.join("a"))];
-    let disk = MemoryDisk::new(true);
-    let copied = with_pass(source.path(), &disk, |pass, outcome| {
-        attempt(pass, outcome)?;
-        ["x", "y", "z"].into_iter().for_each(|value| source.append("a", 0, value));
-        source.commit(&open);
-        source.truncate("a", 2);
-        attempt(pass, outcome)
-    });
-    drop(copied.unwrap());
+fn a_second_attempt_that_ends_at_any_call_never_claims_the_offsets_that_it_has_skipped() {
+    for (n_calls, end) in (0..).flat_map(|n| [(n, End::Killed), (n, End::PowerCut)]) {
+        let source = TestSource::new();
+        let open = vec![("a", source.join("a"))];
+        let disk = MemoryDisk::new(true);
+        let result = with_pass(source.path(), &disk, |pass, outcome| {
+            attempt(pass, outcome).unwrap();
+            ["x", "y", "z"].into_iter().for_each(|value| source.append("a", 0, value));
+            source.commit(&open);
+            source.truncate("a", 2);
+            disk.end_after(n_calls);
+            attempt(pass, outcome)
+        });
+        let result = result.map(drop);
+        let was_interrupted = disk.has_ended();
+        assert!(result.is_ok() || was_interrupted, "{result:?}");
+        let disk = disk.after(end, &mut Random::new(1));
+        if let Err(error) = pass(source.path(), &disk) {
+            let is_reported = ["backup_gap", "log_missing"].contains(&error.code());
+            assert!(was_interrupted && is_reported, "{n_calls} calls: {error}");
+            continue;
+        }
 
-    let reader = CatalogReader::open_on(Arc::new(disk), Path::new(BACKUP)).unwrap();
-    let copy = reader.read(reader.load().unwrap().get(&LogName::new("a").unwrap()).unwrap());
-    assert_eq!(copy.unwrap().lowest_offset(), Offset(2), "the copy claims offsets without records");
+        let reader = CatalogReader::open_on(Arc::new(disk), Path::new(BACKUP)).unwrap();
+        let copy = reader.read(reader.load().unwrap().get(&LogName::new("a").unwrap()).unwrap());
+        assert_eq!(copy.unwrap().lowest_offset(), Offset(2), "a GAP after {n_calls} calls");
+        if !was_interrupted && end == End::PowerCut {
+            return assert!(n_calls > 10, "the attempt does nothing");
+        }
+    }
 }
 
 #[test]

@@ -4,8 +4,8 @@ use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
 
 impl Log {
-    /// Removes all records, and lets the log continue at `offset`. A crash may leave the older segments, so the caller
-    /// must have recorded the wipe durably first.
+    /// Removes all records, and lets the log continue at `offset`. A crash may leave the older segments, so a caller
+    /// whose log has records must have recorded the wipe durably first.
     pub(in crate::log) fn reset_to(&self, offset: Offset) -> Result<(), LogError> {
         let mut lock = self.removing.lock();
         let mut writer = self.group_commit.writer();

@@ -3,7 +3,6 @@
 use std::ops::{ControlFlow, Range};
 
 use crate::log::base::format::frame::{self, Stamp};
-use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::{NewRecord, TYPE_LOST};
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::types::{LogError, Offset};
@@ -146,15 +145,11 @@ impl LogCopy {
         self.has_given_up = true;
     }
 
-    /// Lets a copy without records begin at a later offset. After a crash it may begin with a gap instead.
+    /// Lets a copy without records begin at a later offset. A crash or a failed write may leave it without a segment.
+    /// The next run then fails for a named log, and begins the default log again.
     pub(crate) fn begin_at(&mut self, start: Offset) -> Result<(), LogError> {
-        let log = self.log();
-        let mut gap = log.begin_pack(false, ONLY_GAPS, Default::default())?;
-        gap.put_copied(&Frames { next: start, ..Frames::default() }, true)?;
-        log.append_pack(gap)?;
-        // Pruning would otherwise stop at a transaction that was open when an earlier attempt saw the source.
-        log.raise_trimmed_to(start);
-        self.prune(start)
+        assert!(self.offsets().is_empty(), "a copy with records keeps its start");
+        self.log().reset_to(start)
     }
 
     /// Appends tombstones up to `end`, as a repair does for lost records.

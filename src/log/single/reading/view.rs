@@ -89,8 +89,8 @@ pub(in crate::log) struct View {
     dir: PathBuf,
     shared: Arc<Shared>,
     append_offset: AtomicU64,
-    /// No record below this offset is visible, even if it exists. Only set in a cluster node's log, and for a
-    /// `LogReader` of a log with evicted records.
+    /// No record below this offset is visible, even if it exists. Only set in the log of a cluster node or a
+    /// backup, and for a `LogReader` of a log with evicted records.
     trimmed_to: AtomicU64,
     /// The newest timestamp that was appended; 0 if there is none. Only a writer sets it.
     last_timestamp_us: AtomicU64,
