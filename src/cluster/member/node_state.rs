@@ -356,6 +356,6 @@ mod tests {
             thread,
         )
         .describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 11));
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 12));
     }
 }

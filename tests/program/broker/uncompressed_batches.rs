@@ -270,13 +270,11 @@ fn a_batch_just_below_what_the_named_release_can_read_is_stored_record_by_record
 }
 
 #[test]
-fn a_batch_with_few_bytes_or_few_records_does_not_end_the_rollback() {
+fn a_batch_with_few_bytes_or_few_records_is_stored_record_by_record() {
     let broker = start(&[]);
     send(&broker, &Batch::of(&compressible(10)));
     send(&broker, &Batch::of(&[Record { timestamp: 1, ..Record::of(&[b'v'; 20_000]) }]));
     assert!(!has_stored_batches(&broker.0.log_dir(0)));
-    let info = block_on(broker.0.run(0, "info")).expect("printed");
-    assert!(info.contains("to 0.1.6 is possible"), "{info}");
 }
 
 #[test]

@@ -75,21 +75,22 @@ fn no_node_of_a_cluster_lets_a_reader_preset_a_group() {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn the_directory_of_a_node_soon_shows_that_a_newer_feature_has_ended_the_rollback() {
+fn a_node_soon_writes_a_checkpoint_that_shows_a_newer_feature() {
     let server = Guarded::start_by(POLICY, |flags| block_on(Servers::with_kafka(3, flags)));
-    let dir = server.servers.log_dir(0).display().to_string();
-    let info = || block_on(proglog(&["--dir", &dir, "--log", "t", "info"])).ok();
+    let dir = server.servers.log_dir(0);
+    let dir_flag = format!("--dir={}", dir.display());
+    let checkpoint = || std::fs::read(dir.join("raft/checkpoint")).expect("a checkpoint");
     until("a topic", || run(&server, "root", "topics create t").ok());
-    assert!(until("the topic's own checkpoint", info).contains("was possible"));
-    until("the rollback ends", || {
-        for address in &server.servers.kafka {
-            // Only the leader takes the batch.
-            let _ =
-                server.login_at(address, "root").produce("t", &small_uncompressed_batch().encode());
-        }
-        run(&server, "root", "cluster status").ok().filter(|said| said.contains("isn't possible"))
+    until("the topic's checkpoint", || block_on(proglog(&[&dir_flag, "--log=t", "info"])).ok());
+
+    let before = checkpoint();
+    until("a batch is stored", || {
+        // Only the leader takes the batch.
+        let batch = small_uncompressed_batch().encode();
+        let mut addresses = server.servers.kafka.iter();
+        addresses.find_map(|address| server.login_at(address, "root").produce("t", &batch).ok())
     });
-    until("another checkpoint", || info().filter(|said| said.contains("isn't possible")));
+    until("another checkpoint", || (checkpoint() != before).then_some(()));
 }
 
 #[test]

@@ -1,1 +1,1 @@
-compatibleWith: "0.1.6"
+compatibleWith: "0.1.7"
