@@ -130,6 +130,51 @@ fn each_level_checks_its_directions_and_versions() {
 }
 
 #[test]
+fn a_one_of_evolves_if_its_types_have_a_constant_tag_with_a_default() {
+    let servers = start();
+    let client = Client::of(&servers);
+    // Each type is a tag, and may have an optional property after a `+`.
+    let events = |tag: &dyn Fn(&str) -> Value, types: &str| {
+        let mut schema = json!({"oneOf": [], "$defs": {}});
+        for name in types.split(' ') {
+            let (name, more) = name.split_once('+').unwrap_or((name, "note"));
+            let properties =
+                json!({"kind": tag(name), "note": {"type": "string"}, more: {"type": "string"}});
+            let event =
+                json!({"type": "object", "additionalProperties": false, "properties": properties});
+            schema["$defs"][name] = event;
+            schema["$defs"][format!("{name}-tag")] = json!({"const": name});
+            schema["oneOf"]
+                .as_array_mut()
+                .unwrap()
+                .push(json!({"$ref": format!("#/$defs/{name}")}));
+        }
+        json!({"schemaType": "JSON", "schema": schema.to_string()})
+    };
+    let tags: [(&dyn Fn(&str) -> Value, bool); 6] = [
+        (&|name| json!({"const": name, "default": name}), true),
+        (&|name| json!({"enum": [name], "default": name}), true),
+        (&|name| json!({"$ref": format!("#/$defs/{name}-tag"), "default": name}), true),
+        (&|name| json!({"const": name}), false),
+        (&|name| json!({"enum": [name, name.to_uppercase()], "default": name}), false),
+        (&|_| json!({"const": "same", "default": "same"}), false),
+    ];
+    for (number, (tag, is_told_apart)) in tags.into_iter().enumerate() {
+        client.register(&number.to_string(), &events(tag, "paid sent"));
+        let line = format!("POST /compatibility/subjects/{number}/versions");
+        let test = |types| client.put(&line, &events(tag, types))["is_compatible"] == true;
+        assert_eq!(test("paid sent returned"), is_told_apart, "{}", tag("paid"));
+        assert_eq!(test("sent paid+coupon"), is_told_apart, "{}", tag("paid"));
+        assert!(!is_told_apart || !test("paid returned"), "{}", tag("paid"));
+    }
+
+    let many = Vec::from_iter((0..=200).map(|number| format!("type{number}")));
+    for n_types in [200, 201] {
+        client.register("many", &events(tags[0].0, &many[..n_types].join(" ")));
+    }
+}
+
+#[test]
 fn a_version_is_deleted_softly_first_and_never_while_it_is_referenced() {
     let servers = start();
     let client = Client::of(&servers);

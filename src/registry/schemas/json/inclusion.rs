@@ -11,7 +11,7 @@ use std::collections::{HashSet, VecDeque};
 use super::cases::{Bound, Case, cases_of};
 use super::equality::Equality;
 use super::keywords::OBJECT;
-use super::nodes::{ANYTHING, Keyword, Node, NodeId, Nodes};
+use super::nodes::{ANYTHING, Keyword, NodeId, Nodes};
 use crate::registry::schemas::value::{MAX_DEPTH, Value};
 use crate::registry::schemas::verdict::{Incompatibility, PAIR_STEPS, Steps};
 
@@ -22,6 +22,9 @@ const TAG_LEVELS: usize = 2;
 
 /// A failed attempt costs the making of its error.
 const ATTEMPT_STEPS: usize = 100;
+
+/// A look into a node costs as much as reading this many bytes.
+const NODE_BYTES: usize = 72;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Goal {
@@ -80,7 +83,7 @@ impl<'a> Inclusion<'a> {
 
     /// Counts the steps for looking up `value` in each node of a case.
     fn take(&mut self, at: NodeId, case: &Case<'_>, value: Option<&Value>) -> Result<()> {
-        let n_bytes = value.map_or(0, Value::size) + size_of::<Node>();
+        let n_bytes = value.map_or(0, Value::size) + NODE_BYTES;
         self.steps.take_text(n_bytes * case.ids.len(), self.readers.place(at))
     }
 
@@ -348,10 +351,13 @@ impl<'a> Inclusion<'a> {
         Ok(case.kind == OBJECT && levels > 0 && self.excludes_by_property(at, case, levels - 1)?)
     }
 
-    /// Whether either side requires a property for which the two have no value in common.
+    /// Whether either side requires a property for which the two have no value in common. The writer's tags
+    /// count as required. That is the check's only assumption about records.
     fn excludes_by_property(&mut self, at: NodeId, case: &Case<'a>, levels: usize) -> Result<bool> {
         let reader = &self.readers[at];
-        let required = || case.nodes().chain([reader]).map(|node| node.names("required"));
+        let tags = || case.nodes().map(|node| &*node.tags);
+        let required =
+            || tags().chain(case.nodes().chain([reader]).map(|node| node.names("required")));
         let tag = self.tag.filter(|tag| required().any(|names| names.binary_search(tag).is_ok()));
         'names: for name in tag.into_iter().chain(required().flatten()) {
             self.take(at, case, Some(name))?;

@@ -21,6 +21,9 @@ pub(super) struct Node {
     pub(super) kinds: Kinds,
     /// The other constraints, spelled as in draft 2020-12.
     pub(super) keywords: Vec<Keyword>,
+    /// The sorted names of the properties that have only one value, and a default. Generators don't make such a tag
+    /// `required`, but their records always have it.
+    pub(super) tags: Box<[Value]>,
     pub(super) parent: Option<NodeId>,
     /// The JSON pointer from the parent to this node, for errors.
     pub(super) pointer: String,
@@ -39,8 +42,7 @@ pub(super) struct Keyword {
 
 impl Default for Nodes {
     fn default() -> Nodes {
-        let node =
-            |kinds| Node { kinds, keywords: Vec::new(), parent: None, pointer: String::new() };
+        let node = |kinds| Node::new(kinds, None, String::new());
         Nodes(vec![node(ALL), node(0)])
     }
 }
@@ -70,6 +72,10 @@ impl Nodes {
 }
 
 impl Node {
+    pub(super) fn new(kinds: Kinds, parent: Option<NodeId>, pointer: String) -> Node {
+        Node { kinds, keywords: Vec::new(), tags: Box::default(), parent, pointer }
+    }
+
     pub(super) fn get(&self, name: &str) -> Option<&Keyword> {
         self.keywords.iter().find(|keyword| keyword.name == name)
     }

@@ -3,7 +3,7 @@
 //! A document that names no draft may use the keywords of all. Patterns aren't compiled, since each client has its own
 //! dialect.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
@@ -18,6 +18,9 @@ type Result<T> = std::result::Result<T, SchemaError>;
 
 /// Each relative URI is joined to the one around it.
 const MAX_URI_BYTES: usize = 1024;
+
+/// How many nodes may spell a tag together, as a `default` beside an `allOf` with a `$ref` to a `const` does.
+const MAX_TAG_NODES: usize = 4;
 
 /// A document, or a subschema with a URI of its own. The fragment of a `$ref` starts from there.
 #[derive(Clone)]
@@ -38,6 +41,7 @@ pub(super) struct Parser {
     anchors: HashMap<(usize, String), NodeId>,
     /// The nodes whose `$ref` has no target yet, with their resources.
     unresolved: Vec<(NodeId, usize)>,
+    with_default: HashSet<NodeId>,
 }
 
 impl Parser {
@@ -52,12 +56,27 @@ impl Parser {
         Ok(root)
     }
 
-    pub(super) fn finish(self) -> Result<Nodes> {
+    pub(super) fn finish(mut self) -> Result<Nodes> {
         let mut is_checked = vec![false; self.nodes.0.len()];
         for id in 0..is_checked.len() {
             self.check_cycles(id, &mut Vec::new(), &mut is_checked)?;
+            let node = &self.nodes[id];
+            let properties = node.names("properties").iter().zip(node.schemas("properties"));
+            let tags = properties.filter(|(_, schema)| self.is_tag(**schema));
+            self.nodes[id].tags = tags.map(|(name, _)| name.clone()).collect();
         }
         Ok(self.nodes)
+    }
+
+    /// Whether the schema of a property allows only one value, and has a default.
+    fn is_tag(&self, id: NodeId) -> bool {
+        let next = |id: &NodeId| {
+            ["$ref", "allOf"].iter().find_map(|name| self.nodes[*id].schemas(name).first().copied())
+        };
+        let chain = || std::iter::successors(Some(id), next).take(MAX_TAG_NODES);
+        let is_constant =
+            |id: NodeId| ["const", "enum"].iter().any(|name| self.nodes[id].names(name).len() == 1);
+        chain().any(|id| self.with_default.contains(&id)) && chain().any(is_constant)
     }
 
     fn invalid(&self, id: NodeId, cause: String) -> SchemaError {
@@ -90,12 +109,15 @@ impl Parser {
             _ => {}
         }
         let id = self.nodes.0.len();
-        self.nodes.0.push(Node { kinds: ALL, keywords: Vec::new(), parent, pointer });
+        self.nodes.0.push(Node::new(ALL, parent, pointer));
         let Value::Object(object) = schema else {
             return Err(self.invalid(id, "a schema has to be an object or a boolean".to_owned()));
         };
         self.by_address.insert(Arc::as_ptr(object), id);
         let resource = self.identify(id, schema, outer)?;
+        if object.contains_key("default") {
+            self.with_default.insert(id);
+        }
 
         // Definitions constrain nothing by themselves, but they have to be valid, and may have URIs.
         for name in ["definitions", "$defs"] {
