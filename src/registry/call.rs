@@ -117,11 +117,23 @@ impl<'a> Call<'a> {
         if self.may_read(subject) { Ok(()) } else { self.require(subject, Action::Consume) }
     }
 
-    /// Like [`Call::require_read`], for one version, if that exists. Whoever may read a schema may read its references.
+    /// Like [`Call::require_read`], for one version, if that exists.
     pub(super) fn require_version(&self, subject: &str, found: Option<&Registered>) -> Result<()> {
-        if self.may_read(subject) {
+        if self.may_read(subject) || found.is_some_and(|it| self.may_read_as_reference(it)) {
             return Ok(());
         }
+        self.require(subject, Action::Consume)
+    }
+
+    /// The versions of a subject that the caller may read, also the soft-deleted ones. The newest comes first.
+    pub(super) fn readable_versions(&self, subject: &str) -> Vec<&'a Registered> {
+        let reads_all = self.may_read(subject);
+        let versions = self.contents.versions(subject).rev();
+        versions.filter(|it| reads_all || self.may_read_as_reference(it)).collect()
+    }
+
+    /// Whoever may read a schema may read its references, and theirs.
+    pub(super) fn may_read_as_reference(&self, stored: &Registered) -> bool {
         let users = self.users.get_or_init(|| {
             let mut users = HashMap::<_, Vec<_>>::new();
             for (user, used) in self.references() {
@@ -130,11 +142,11 @@ impl<'a> Call<'a> {
             users
         });
         let mut visited = HashSet::new();
-        let mut pending = Vec::from_iter(found.map(|it| (it.subject.clone(), it.version())));
+        let mut pending = vec![(stored.subject.clone(), stored.version())];
         while let Some(used) = pending.pop() {
             for user in users.get(&used).into_iter().flatten() {
                 if self.may_read(&user.subject) {
-                    return Ok(());
+                    return true;
                 }
                 let place = (user.subject.clone(), user.version());
                 if visited.insert(place.clone()) {
@@ -142,6 +154,6 @@ impl<'a> Call<'a> {
                 }
             }
         }
-        self.require(subject, Action::Consume)
+        false
     }
 }

@@ -93,6 +93,16 @@ impl Identity {
             && stored_fingerprint(contents, stored).is_some_and(|it| it.messages == own)
     }
 
+    /// Whether a stored version has this schema as another tool prints it. An Avro library may also have replaced the
+    /// references with their types.
+    pub(super) fn is_reprint_of(&self, contents: &Contents, stored: &Registered) -> bool {
+        let own = self.fingerprint.lookup;
+        let is_avro = stored.definition.schema_type() == SchemaType::Avro.name();
+        own.is_some()
+            && (is_avro || self.has_references_of(contents, stored))
+            && stored_fingerprint(contents, stored).is_some_and(|it| it.lookup == own)
+    }
+
     fn has_references_of(&self, contents: &Contents, stored: &Registered) -> bool {
         self.references == references(contents, &stored.subject, &stored.definition)
     }
@@ -121,7 +131,12 @@ fn fingerprint(definition: &Definition, schema: &Schema) -> Fingerprint {
         Schema::Protobuf(schema) => Some(digest(&[schema.messages_form()])),
         _ => None,
     };
-    Fingerprint { form: digest(&[definition.schema_type().into(), schema.form()]), messages }
+    let with_type = |form| digest(&[definition.schema_type().into(), form]);
+    Fingerprint {
+        form: with_type(schema.form()),
+        messages,
+        lookup: schema.lookup_form().map(with_type),
+    }
 }
 
 fn references(contents: &Contents, subject: &str, definition: &Definition) -> Vec<(String, u32)> {

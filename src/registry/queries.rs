@@ -130,7 +130,7 @@ fn readable_version<'a>(call: &Call<'a>) -> Result<&'a Registered> {
     found
 }
 
-/// The versions with the id or the GUID in the path. An id counts in the context of the parameter `subject`.
+/// The readable versions with the id or the GUID in the path. An id counts in the context of the parameter `subject`.
 fn holders<'a>(call: &Call<'a>) -> Result<Vec<&'a Registered>> {
     let guid = call.request.segment("{guid}");
     let name = guid.clone().or_else(|| call.request.segment("{id}")).unwrap_or_default();
@@ -152,7 +152,12 @@ fn holders<'a>(call: &Call<'a>) -> Result<Vec<&'a Registered>> {
     if holders.is_empty() {
         return Err(ApiError::new(NO_SCHEMA, format!("Schema {name} not found")));
     }
-    if !holders.iter().any(|it| call.may_read(&it.subject)) {
+    let mut readable =
+        Vec::from_iter(holders.iter().copied().filter(|it| call.may_read(&it.subject)));
+    if readable.is_empty() {
+        readable.extend(holders.iter().copied().filter(|it| call.may_read_as_reference(it)));
+    }
+    if readable.is_empty() {
         if call.is_confirmed {
             // This counts and logs the denial. The caller doesn't learn the topic.
             let _ = call.require(&holders[0].subject, Action::Consume);
@@ -161,13 +166,13 @@ fn holders<'a>(call: &Call<'a>) -> Result<Vec<&'a Registered>> {
                        that has this schema";
         return Err(ApiError::new(DENIED, message));
     }
-    Ok(holders)
+    Ok(readable)
 }
 
 fn listed_holders<'a>(call: &Call<'a>) -> Result<Vec<&'a Registered>> {
     let is_listed = deletion_filter(call);
     let mut holders = holders(call)?;
-    holders.retain(|it| is_listed(it.is_deleted) && call.may_read(&it.subject));
+    holders.retain(|it| is_listed(it.is_deleted));
     Ok(holders)
 }
 
@@ -178,9 +183,8 @@ fn named_schema<'a>(call: &Call<'a>) -> Result<&'a Registered> {
     let id = call.request.segment("{id}").and_then(|id| id.parse::<u32>().ok());
     let own = Vec::from_iter(call.contents.versions(&subject).filter(|it| Some(it.number()) == id));
     let holders = if !own.is_empty() && call.may_read(&subject) { own } else { holders(call)? };
-    let is_readable = |it: &Registered| call.may_read(&it.subject);
-    let first = holders.iter().copied().find(|it| is_readable(it)).unwrap_or(holders[0]);
-    let differs = |it: &&Registered| !is_same(call.contents, first, it) && is_readable(it);
+    let first = holders[0];
+    let differs = |it: &&Registered| !is_same(call.contents, first, it);
     let Some(other) = holders.into_iter().find(differs) else { return Ok(first) };
     let [one, other] =
         [first, other].map(|it| format!("version {} of '{}'", it.version(), it.subject));

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::call::{Call, Outcome};
-use super::error::{ApiError, INCOMPATIBLE, NO_SCHEMA, NOT_PERMITTED, Result};
+use super::error::{ApiError, DENIED, INCOMPATIBLE, NO_SCHEMA, NOT_PERMITTED, Result};
 use super::identity::{Identity, is_descriptor, is_spelled_alike, parse};
 use super::ids::{has_rules, holders};
 use super::queries::describe;
@@ -73,9 +73,10 @@ impl Submission {
         Ok((schema, identity))
     }
 
-    /// The versions that have the metadata and the rules of this request, if it has any. The newest comes first.
+    /// The versions that the caller may read, and that have the metadata and the rules of this request, if it has any.
+    /// The newest comes first.
     fn candidates<'a>(&self, call: &Call<'a>, subject: &str) -> Vec<&'a Registered> {
-        let mut versions = Vec::from_iter(call.contents.versions(subject).rev());
+        let mut versions = call.readable_versions(subject);
         for (name, value) in [("metadata", &self.metadata), ("ruleSet", &self.rule_set)] {
             if let wanted @ Some(_) = essence(value) {
                 versions.retain(|it| it.other_fields().get(name).and_then(essence) == wanted);
@@ -89,8 +90,8 @@ impl Submission {
         among.iter().copied().find(|it| is_spelled_alike(&it.definition, &self.definition))
     }
 
-    /// Finds the schema in any spelling. Two Protobuf texts with the same messages may differ in their options, so they
-    /// match only in a lookup.
+    /// Finds the schema in any spelling; the closest one wins. Two Protobuf texts with the same messages may differ in
+    /// their options, and a reprinted schema has lost attributes, so those match only in a lookup.
     fn find<'a>(
         &self,
         call: &Call<'_>,
@@ -103,7 +104,11 @@ impl Submission {
                 && (is_lookup || is_descriptor(&it.definition) != is_descriptor(&self.definition))
         };
         let same = among.iter().copied().find(|it| identity.is_of(call.contents, it));
-        same.or_else(|| among.iter().copied().find(has_messages))
+        let found = same.or_else(|| among.iter().copied().find(has_messages));
+        if found.is_some() || !is_lookup {
+            return found;
+        }
+        among.iter().copied().find(|it| identity.is_reprint_of(call.contents, it))
     }
 
     /// Rejects what a new version can't have.
@@ -136,9 +141,33 @@ impl Submission {
     }
 }
 
-pub(super) fn register(call: &Call<'_>) -> Result<Outcome> {
+/// Runs a handler that needs a right on its subject. A caller without that right still gets a success that rests on
+/// versions that it may read. Every failure is then the same denial, so it reveals nothing.
+fn unless_denied(
+    call: &Call<'_>,
+    has_right: bool,
+    action: Action,
+    handler: fn(&Call<'_>) -> Result<Outcome>,
+) -> Result<Outcome> {
     let subject = call.request.subject();
-    call.require(&subject, Action::Produce)?;
+    if !has_right {
+        if !call.readable_versions(&subject).is_empty()
+            && let Ok(outcome) = handler(call)
+        {
+            return Ok(outcome);
+        }
+        call.require(&subject, action)?;
+    }
+    handler(call)
+}
+
+pub(super) fn register(call: &Call<'_>) -> Result<Outcome> {
+    let may_produce = call.may(&call.request.subject(), Action::Produce);
+    unless_denied(call, may_produce, Action::Produce, find_or_add)
+}
+
+fn find_or_add(call: &Call<'_>) -> Result<Outcome> {
+    let subject = call.request.subject();
     let submission = Submission::of(call, &subject)?;
     let is_import = MODE.applied(call, Some(&subject)) == "IMPORT";
     let id = requested_number("id", submission.id, is_import)?.map(i32::cast_unsigned);
@@ -158,6 +187,9 @@ pub(super) fn register(call: &Call<'_>) -> Result<Outcome> {
         return Ok(registered(found));
     }
 
+    if !call.may(&subject, Action::Produce) {
+        return Err(ApiError::new(DENIED, "A new version needs the permission `produce`"));
+    }
     submission.check_new(call, &subject)?;
     let next = next_version(call, &subject);
     let Some(version) = version.or(next) else {
@@ -243,8 +275,11 @@ fn registered(stored: &Registered) -> Outcome {
 }
 
 pub(super) fn look_up(call: &Call<'_>) -> Result<Outcome> {
+    unless_denied(call, call.may_read(&call.request.subject()), Action::Consume, find_version)
+}
+
+fn find_version(call: &Call<'_>) -> Result<Outcome> {
     let subject = call.request.subject();
-    call.require_read(&subject)?;
     let includes_deleted = call.request.flag("deleted");
     let is_listed = |it: &Registered| includes_deleted || !it.is_deleted;
     if !call.contents.versions(&subject).any(is_listed) {

@@ -201,7 +201,7 @@ impl Message {
     }
 
     /// A schema can declare any message to be the entry of a map.
-    fn can_be_map_entry(&self) -> bool {
+    pub(crate) fn can_be_map_entry(&self) -> bool {
         let [key, value] = &self.fields[..] else { return false };
         let FieldKind::Scalar(key_type) = key.kind else { return false };
         !matches!(key_type, Type::Float | Type::Double | Type::Bytes)

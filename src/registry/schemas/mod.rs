@@ -86,6 +86,16 @@ impl Schema {
         }
     }
 
+    /// Is equal for the spellings that other tools give a schema when they print it again. For Avro, it covers the
+    /// references, too. No id is derived from this.
+    pub(crate) fn lookup_form(&self) -> Option<Vec<u8>> {
+        match self {
+            Schema::Avro(schema) => Some(schema.lookup_form()),
+            Schema::Protobuf(schema) => Some(schema.lookup_form()),
+            Schema::Json(_) => None,
+        }
+    }
+
     /// Succeeds if a consumer with this schema can read all records that were written with `writer`.
     pub(crate) fn check_reads(
         &self,

@@ -1,13 +1,15 @@
-//! Avro: `parser` validates a schema, and makes its table of types and its form. `resolution` compares two tables.
+//! Avro: `parser` validates a schema, and makes its table of types and its form. `resolution` compares two tables,
+//! and `lookup` recognizes a schema that a library has printed again.
 //!
 //! The tables of `decoding` can't serve, since they have no defaults, aliases or names of enums.
 
+mod lookup;
 mod parser;
 mod resolution;
 mod types;
 
 use self::parser::Parser;
-use self::types::{Type, TypeId};
+use self::types::{Objects, Type, TypeId};
 use super::text::{Text, check_memory_of_json};
 use super::verdict::{Incompatibility, SchemaError, Steps};
 use crate::decoding::check_avro_compiles;
@@ -16,6 +18,7 @@ use crate::decoding::check_avro_compiles;
 pub(crate) struct AvroSchema {
     /// The types of the schema and of its references.
     types: Vec<Type>,
+    objects: Objects,
     root: TypeId,
     form: String,
 }
@@ -29,11 +32,16 @@ impl AvroSchema {
         }
         let (root, form) = parser.read(text).map(|(root, form)| (root, form.to_string()))?;
         check_avro_compiles(references.iter().map(|it| it.text).chain([text]))?;
-        Ok(AvroSchema { types: parser.into_types(), root, form })
+        let (types, objects) = parser.finish();
+        Ok(AvroSchema { types, objects, root, form })
     }
 
     pub(super) fn form(&self) -> Vec<u8> {
         self.form.clone().into_bytes()
+    }
+
+    pub(super) fn lookup_form(&self) -> Vec<u8> {
+        lookup::form(&self.types, &self.objects, self.root).into_bytes()
     }
 
     pub(super) fn check_reads(

@@ -9,7 +9,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use super::types::{Decimal, Field, FullName, Name, PRIMITIVES, Type, TypeId};
+use super::types::{Decimal, Field, FullName, Name, Objects, PRIMITIVES, Type, TypeId};
 use crate::decoding::{check_name, without_comments};
 use crate::registry::schemas::value::{Object, Value};
 use crate::registry::schemas::verdict::SchemaError;
@@ -21,6 +21,7 @@ const COMPLEX: [&str; 6] = ["array", "map", "record", "error", "enum", "fixed"];
 #[derive(Default)]
 pub(super) struct Parser {
     types: Vec<Type>,
+    objects: Objects,
     by_name: HashMap<FullName, TypeId>,
     /// The first type of the current text. A text may replace the types of earlier ones, but not its own.
     first_own: TypeId,
@@ -39,8 +40,8 @@ impl Parser {
         })
     }
 
-    pub(super) fn into_types(self) -> Vec<Type> {
-        self.types
+    pub(super) fn finish(self) -> (Vec<Type>, Objects) {
+        (self.types, self.objects)
     }
 
     fn add(&mut self, new: Type) -> TypeId {
@@ -77,6 +78,7 @@ impl Parser {
     }
 
     fn object(&mut self, object: &Object, namespace: &Arc<str>) -> Result<(TypeId, Value)> {
+        let n_earlier = self.types.len();
         let mut form = object.clone();
         let id = match &**string(object, "type")? {
             "array" => {
@@ -102,7 +104,13 @@ impl Parser {
                 id
             }
         };
-        Ok((id, Value::Object(form.into())))
+
+        let form = Arc::new(form);
+        // An object that only uses a named type doesn't change that type.
+        if id >= n_earlier {
+            self.objects.insert(id, Arc::clone(&form));
+        }
+        Ok((id, Value::Object(form)))
     }
 
     /// Reads the type in an attribute, and replaces it with its form.

@@ -5,10 +5,12 @@ use std::collections::HashMap;
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
-use crate::registry::schemas::value::Value;
+use crate::registry::schemas::value::{Object, Value};
 
 pub(super) type TypeId = usize;
 pub(super) type FieldsByName = HashMap<Arc<str>, TypeId>;
+/// The form of each type that is defined by a JSON object.
+pub(super) type Objects = HashMap<TypeId, Arc<Object>>;
 
 pub(super) const PRIMITIVES: [&str; 8] =
     ["null", "boolean", "int", "long", "float", "double", "bytes", "string"];

@@ -9,6 +9,7 @@ use std::fmt::{self, Display};
 
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 
+use super::maps::entries;
 use super::names::{descriptor_type, type_name};
 use crate::decoding::protobuf::{Field, Kind, MessageId, ProtoSchema};
 use crate::registry::schemas::verdict::{Incompatibility, Steps};
@@ -23,11 +24,19 @@ pub(super) fn check_reads(reader: &ProtoSchema, writer: &ProtoSchema, steps: &mu
         return Err(Incompatibility::conflict("", reason));
     }
 
-    let mut check = Check { reader, writer, steps, seen: HashSet::new(), waiting: VecDeque::new() };
+    let mut check = Check {
+        reader,
+        writer,
+        our_entries: entries(reader),
+        their_entries: entries(writer),
+        steps,
+        seen: HashSet::new(),
+        waiting: VecDeque::new(),
+    };
     let file = writer.root();
     for (index, message) in writer.files[file].messages.iter().enumerate() {
         // The entry of a map is named after its field, so it is matched by that field's number.
-        if !message.is_map_entry {
+        if !check.their_entries.contains(&MessageId { file, index }) {
             let name = &message.full_name;
             let lacking = || Incompatibility::conflict(name, "the reader lacks this message");
             let reading = check.find_in_reader(name)?.ok_or_else(lacking)?;
@@ -44,6 +53,9 @@ pub(super) fn check_reads(reader: &ProtoSchema, writer: &ProtoSchema, steps: &mu
 struct Check<'a> {
     reader: &'a ProtoSchema,
     writer: &'a ProtoSchema,
+    /// The entries of the reader's maps, and of the writer's.
+    our_entries: HashSet<MessageId>,
+    their_entries: HashSet<MessageId>,
     steps: &'a mut Steps,
     /// Pairs of the reader's and the writer's messages. Messages can contain each other, so each pair is checked once.
     seen: HashSet<(MessageId, MessageId)>,
@@ -112,10 +124,12 @@ impl Check<'_> {
         self.steps.take_text(their_name.len(), place)?;
         let mut is_compatible = wire_group(ours) == wire_group(theirs);
         if let (Kind::Message(reading), Kind::Message(written)) = (ours.1, theirs.1) {
+            let are_maps =
+                self.our_entries.contains(&reading) && self.their_entries.contains(&written);
+            let has_map = self.reader.message(reading).is_map_entry
+                || self.writer.message(written).is_map_entry;
             // Messages of two names mean two things, even if their fields agree, as those of a time and a duration do.
-            let is_map = self.reader.message(reading).is_map_entry;
-            is_compatible &= is_map == self.writer.message(written).is_map_entry
-                && (is_map || our_name == their_name);
+            is_compatible &= are_maps || (!has_map && our_name == their_name);
             self.add(reading, written);
         }
         if !is_compatible {

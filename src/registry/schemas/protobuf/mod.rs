@@ -3,13 +3,14 @@
 //! - `resolve` validates a parsed text, and gives its types their full names. `skipped` validates its options.
 //! - `compile` makes a descriptor of a text, and `print` a text of a descriptor, since each client reads only one.
 //! - `form` decides which schemas share an id, and `outline` which have the same messages.
-//! - `check` compares a reader with a writer.
+//! - `check` compares a reader with a writer. `maps` finds the entries of maps, however they are spelled.
 //!
 //! `decoding` parses and links the files, so the records of each valid schema can be decoded.
 
 mod check;
 mod compile;
 mod form;
+mod maps;
 mod names;
 mod outline;
 mod print;
@@ -26,7 +27,7 @@ use base64::engine::general_purpose::STANDARD;
 use prost_reflect::prost_types::FileDescriptorProto;
 
 use self::names::FILE_NAME;
-use self::outline::outline;
+use self::outline::{outline, outline_with};
 use super::text::Text;
 use super::verdict::{Incompatibility, SchemaError, Steps};
 use crate::decoding::protobuf::{ProtoFile, ProtoSchema, parse_descriptor};
@@ -107,6 +108,12 @@ impl ProtobufSchema {
     /// may differ. No id is derived from this.
     pub(crate) fn messages_form(&self) -> Vec<u8> {
         outline(&self.linked).into_bytes()
+    }
+
+    /// Like [`ProtobufSchema::messages_form`], but a map may be spelled out.
+    pub(super) fn lookup_form(&self) -> Vec<u8> {
+        let entries = maps::entries(&self.linked);
+        outline_with(&self.linked, |id| entries.contains(&id)).into_bytes()
     }
 
     /// A text as it was sent, or a descriptor as a text without custom options.

@@ -3,15 +3,20 @@
 use std::collections::HashMap;
 
 use super::names::{descriptor_type, keyword, type_name};
-use crate::decoding::protobuf::{Field, ProtoSchema};
+use crate::decoding::protobuf::{Field, MessageId, ProtoSchema};
 
 /// The outline of the schema's own file. Names are quoted, since those of a descriptor can be any text.
 pub(super) fn outline(schema: &ProtoSchema) -> String {
+    outline_with(schema, |id| schema.message(id).is_map_entry)
+}
+
+/// `is_entry` says which messages count as the entries of maps.
+pub(super) fn outline_with(schema: &ProtoSchema, is_entry: impl Fn(MessageId) -> bool) -> String {
     let file = &schema.files[0];
     let mut lines = vec![format!("package {:?}", file.package)];
     // The order of the messages decides their indexes. Registries reorder all else, including the entries of maps.
     let mut unordered = Vec::new();
-    for message in &file.messages {
+    for (index, message) in file.messages.iter().enumerate() {
         let mut line = format!("message {:?}", message.full_name);
         // A `oneof` is known by its lowest number.
         let mut oneofs = HashMap::new();
@@ -19,7 +24,7 @@ pub(super) fn outline(schema: &ProtoSchema) -> String {
             let oneof = field.oneof.map(|index| *oneofs.entry(index).or_insert(field.number));
             line += &format!(", {} {oneof:?}", field_outline(schema, field));
         }
-        if message.is_map_entry {
+        if is_entry(MessageId { file: 0, index }) {
             unordered.push(format!("entry {line}"));
         } else {
             lines.push(line);
