@@ -43,9 +43,11 @@ impl Request {
         self.optional_subject().unwrap_or_default()
     }
 
+    /// An empty parameter counts as absent.
     pub(super) fn parameter(&self, name: &str) -> Option<String> {
         let mut pairs = self.query.split('&').filter_map(|pair| pair.split_once('='));
-        pairs.find(|(known, _)| *known == name).map(|(_, value)| decode(&value.replace('+', " ")))
+        let (_, value) = pairs.find(|(known, value)| *known == name && !value.is_empty())?;
+        Some(decode(&value.replace('+', " ")))
     }
 
     /// The parameter `subject`, or the prefix of subjects in `subjectPrefix`.

@@ -156,7 +156,9 @@ pub(super) fn put_level(call: &Call<'_>) -> Result<Outcome> {
 
     let mut new = Fields::new();
     let mut response = json!({});
-    for (name, value) in body(call)?.into_iter().filter(|(_, value)| !value.is_null()) {
+    // Terraform's provider sends an empty text for a setting that its user has left out.
+    let is_absent = |value: &Value| value.is_null() || value.as_str() == Some("");
+    for (name, value) in body(call)?.into_iter().filter(|(_, value)| !is_absent(value)) {
         if name == "compatibility" || name == LEVEL.field {
             response["compatibility"] = LEVEL.require_valid(&value)?.into();
             new.insert(LEVEL.field.to_owned(), response["compatibility"].clone());

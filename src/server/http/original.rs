@@ -13,7 +13,8 @@
 //! - Responses have the content type `application/json`, and errors are problem documents.
 //! - An empty record reads as `""`, where the original returns `null` for some.
 //! - The length of a body is limited, as follows from the limit on records.
-//! - A browser, which sends no body, gets a page that describes the server.
+//! - A browser, which sends no body, gets a page that describes the server. With the schema registry, any other
+//!   client that sends none gets `{}`.
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -26,7 +27,7 @@ use super::context::{Context, note_offset};
 use super::problem::Problem;
 use super::request_error::RequestError;
 use super::response_memory::mark_reserved;
-use super::{producer, welcome};
+use super::{producer, registry, welcome};
 use crate::service::{Append, Batch, NewRecord, Offset, Record, Records};
 use crate::text::go_json::{self, BASE64};
 
@@ -65,7 +66,7 @@ pub(super) async fn produce(context: Context, request: Request) -> Result<Respon
     tag = "original",
     request_body(content = ConsumeRequest, content_type = "application/json"),
     responses(
-        (status = 200, description = "The record; a browser, which sends no body, gets a page that describes the server", content(
+        (status = 200, description = "The record; a browser, which sends no body, gets a page that describes the server; with `--registry`, any other client that sends none gets `{}`", content(
             (ConsumeResponse = "application/json"),
             (String = "text/html"),
         )),
@@ -76,6 +77,11 @@ pub(super) async fn produce(context: Context, request: Request) -> Result<Respon
 pub(super) async fn consume(context: Context, request: Request) -> Result<Response, Problem> {
     if welcome::is_visit(&request) {
         return Ok(welcome::page(context.app.has_console));
+    }
+    if registry::is_probe(&context.app, &request) {
+        // A server that is still opening its logs isn't healthy yet.
+        context.app.logs.default_log()?;
+        return Ok(registry::probe_response());
     }
     let body = context.app.bodies.read(request).await?;
     let offset = go_json::consume_offset(&body.bytes)

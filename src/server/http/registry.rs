@@ -11,10 +11,12 @@ use utoipa::PartialSchema;
 use utoipa::openapi::path::{Operation, OperationBuilder, ParameterBuilder, ParameterIn};
 use utoipa::openapi::{Required, ResponseBuilder};
 
+use super::app::App;
 use super::coding::Coding;
 use super::context::Context;
 use super::problem::Problem;
 use super::resource::{Resource, boxed};
+use super::welcome;
 use crate::log::LogName;
 use crate::registry::{self, ApiError, Permissions, ROUTES, Route, SchemaRegistry};
 use crate::security::AccessError;
@@ -76,6 +78,16 @@ pub(super) fn has_path(path: &str) -> bool {
 /// Whether a path needs no login.
 pub(super) fn is_open(path: &str) -> bool {
     first_segment(path) == ASSOCIATIONS
+}
+
+/// Whether a tool asks for the bare address, to learn whether a registry is there.
+pub(super) fn is_probe(app: &App, request: &Request) -> bool {
+    app.logs.vitals.has_registry && welcome::is_bare(request) && !welcome::is_visit(request)
+}
+
+/// The response of other registries to a probe. Some tools go on only after exactly this body.
+pub(super) fn probe_response() -> Response {
+    ([(CONTENT_TYPE, MEDIA_TYPE)], "{}").into_response()
 }
 
 /// Turns a problem document into an error of the registry's API.

@@ -193,7 +193,13 @@ fn admit(
     // The welcome page has no data, and leads to the console's login.
     let is_open = (app.has_console && welcome::is_visit(request))
         || (app.logs.vitals.has_registry && registry::is_open(request.uri().path()));
-    let access = if is_open { Access::Open } else { access };
+    let access = if is_open {
+        Access::Open
+    } else if registry::is_probe(app, request) {
+        Access::Known
+    } else {
+        access
+    };
     let name = context::log_name(request).filter(|_| access.uses_log());
 
     let remote = Remote {

@@ -10,12 +10,14 @@ use super::accept;
 
 const PAGE: &str = include_str!("welcome.html");
 
-/// Whether a browser asks for `/`. Clients of the Go original send a body with that request.
+/// Whether a request is a GET of `/` without a body. Clients of the Go original send one.
+pub(super) fn is_bare(request: &Request) -> bool {
+    request.method() == Method::GET && request.uri().path() == "/" && request.body().is_end_stream()
+}
+
+/// Whether a browser asks for `/`.
 pub(super) fn is_visit(request: &Request) -> bool {
-    request.method() == Method::GET
-        && request.uri().path() == "/"
-        && request.body().is_end_stream()
-        && accept::is_browser(request.headers())
+    is_bare(request) && accept::is_browser(request.headers())
 }
 
 /// The response with the page. The page needs no scripts or other files, so browsers are told to load none.

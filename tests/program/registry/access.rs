@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Client, list_of, record};
+use super::{Client, list_of, proto3, record, with};
 use crate::broker::support::{Guarded, block_on};
 use crate::servers::Servers;
 
@@ -60,6 +60,7 @@ fn each_route_needs_its_permission_on_the_topic_of_its_subject() {
             .replace("{id}", &registered["id"].to_string())
             .replace("{guid}", registered["guid"].as_str().unwrap());
         let body = match &*method {
+            "POST" if path == "/subjects/{subject}/versions" => record("a b?"),
             "POST" => record("a"),
             "PUT" if path.starts_with("/mode") => json!({"mode": "READWRITE"}),
             "PUT" => json!({"compatibility": "FULL"}),
@@ -84,6 +85,60 @@ fn each_route_needs_its_permission_on_the_topic_of_its_subject() {
     }
     anonymous.fails("GET /associations/resources/-/pay", 404);
     assert!(server.servers.said(0).contains("subject=\"admin\""));
+}
+
+#[test]
+fn the_bare_address_needs_a_login_but_no_rule() {
+    let server = start();
+    let stranger = log_in(&server, "stranger");
+    assert_eq!(stranger.call("GET /"), json!({}));
+    assert_eq!(stranger.send("GET /", &json!({"offset": 0})).0, 403);
+    assert_eq!(Client::of(&server.servers).send("GET /", &Value::Null).0, 401);
+}
+
+#[test]
+fn whoever_may_read_a_version_may_find_it_and_learns_nothing_of_others() {
+    let server = start();
+    let root = log_in(&server, "root");
+    let money = |fields: &str| proto3(&format!("message Money {{ int64 cents = 1; {fields} }}"));
+    let importing = |name: &str, body: &str| {
+        let references = json!([{"name": name, "subject": name, "version": 1}]);
+        with(proto3(&format!("import \"{name}\"; {body}")), json!({"references": references}))
+    };
+    let line = importing("money.proto", "message Line { Money price = 1; }");
+    let order = importing("line.proto", "message Order { Line line = 1; }");
+    let readable = [("money.proto", money("")), ("line.proto", line), ("pay-value", order)];
+    let ids = readable.each_ref().map(|(subject, schema)| root.register(subject, schema));
+    let hidden = money("string unit = 2;");
+    let hidden_id = root.register("money.proto", &hidden);
+    root.register("foreign.proto", &money(""));
+
+    for who in ["consumer", "producer"] {
+        let caller = log_in(&server, who);
+        for ((subject, schema), id) in readable.iter().zip(ids) {
+            assert_eq!(caller.put(&format!("POST /subjects/{subject}"), schema)["id"], id);
+            assert_eq!(caller.register(subject, schema), id);
+            assert_eq!(caller.call(&format!("GET /schemas/ids/{id}/subjects")), json!([subject]));
+        }
+        caller.fails(&format!("GET /schemas/ids/{hidden_id}"), 40301);
+
+        let unknown = importing("missing.proto", "message M {}");
+        for route in ["", "/versions"] {
+            let denial = |subject: &str, schema: &Value| {
+                caller.rejects(&format!("POST /subjects/{subject}{route}"), schema, 40301)
+            };
+            let expected = denial("missing.proto", &money(""));
+            assert_eq!(denial("foreign.proto", &money("")), expected);
+            for schema in [&hidden, &money("bool new = 3;"), &money("{"), &unknown, &json!([])] {
+                assert_eq!(denial("money.proto", schema), expected, "{schema}");
+            }
+        }
+    }
+    for route in ["", "/versions"] {
+        let line = format!("POST /subjects/money.proto{route}");
+        log_in(&server, "other").rejects(&line, &money(""), 40301);
+    }
+    assert_eq!(root.call("GET /subjects/money.proto/versions"), json!([1, 2]));
 }
 
 #[test]

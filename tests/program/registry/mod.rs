@@ -2,11 +2,15 @@
 //!
 //! - `api`: every route, and its errors
 //! - `access`: every route with an ACL
+//! - `spellings`: schemas that other tools have printed again
+//! - `tools`: the requests of health checks, Terraform's provider, Kafbat and AKHQ
 //! - `storage`: the topic `_schemas`, when it is moved in, compacted, restored, damaged or set up wrongly
 
 mod access;
 mod api;
+mod spellings;
 mod storage;
+mod tools;
 
 use serde_json::{Value, json};
 
@@ -38,6 +42,10 @@ fn record(fields: &str) -> Value {
 fn list_of(subject: &str) -> Value {
     let references = json!([{"name": "R", "subject": subject, "version": 1}]);
     json!({"schema": r#"{"type":"array","items":"R"}"#, "references": references})
+}
+
+fn proto3(body: &str) -> Value {
+    json!({"schemaType": "PROTOBUF", "schema": format!("syntax = \"proto3\"; {body}")})
 }
 
 /// The value with some more fields.
