@@ -164,11 +164,13 @@ impl Session<'_> {
         if !is_first || !outcome.failures.is_empty() {
             return Ok(());
         }
-        if let Some(topics) = named("topic", &self.own(self.backup.unfinished_topics())?) {
+        let unfinished = self.own(self.backup.unfinished_topics())?;
+        if let Some(topics) = named("topic", &unfinished) {
+            let name = if let [only] = &unfinished[..] { only.to_string() } else { "NAME".into() };
             let dir = quoted(self.path.as_os_str());
             tracing::warn!(
                 "{topics}: the copy is unfinished, so the backup can't be restored whole or served. Drop it with \
-                 `proglog -d {dir} topics delete NAME --yes`, or accept it without the partitions, records and \
+                 `proglog -d {dir} topics delete {name} --yes`, or accept it without the partitions, records and \
                  cursors that it lacks, with `proglog -d {dir} repair --yes --accept-loss`"
             );
         }

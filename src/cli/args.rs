@@ -24,6 +24,7 @@ use super::commands::transactions::TransactionsArgs;
 use super::commands::truncate::TruncateArgs;
 use super::commands::verify::VerifyArgs;
 use super::parsing::log_target::LogTarget;
+use super::parsing::partition_args::PartitionArgs;
 use super::parsing::place_flags::{DEFAULT_DIR, LOGIN_FLAGS, server_flag};
 use super::parsing::settings::home;
 use super::parsing::typed_flags::TypedFlags;
@@ -289,6 +290,22 @@ impl Command {
         }
     }
 
+    /// The values of `--topic` and `--partition`, for the commands that then work on the partition's log. `append`
+    /// stays with the topic, whose rules it applies.
+    pub(crate) const fn partition_mut(
+        &mut self,
+    ) -> Option<(&mut Option<LogName>, &mut PartitionArgs)> {
+        match self {
+            Command::Read(args) => Some((&mut args.topic, &mut args.partition)),
+            Command::Truncate(args) => Some((&mut args.topic, &mut args.partition)),
+            Command::Info(args) => Some((&mut args.topic, &mut args.partition)),
+            Command::Verify(args) => Some((&mut args.topic, &mut args.partition)),
+            Command::Repair(args) => Some((&mut args.topic, &mut args.partition)),
+            Command::DumpIndex(args) => Some((&mut args.topic, &mut args.partition)),
+            _ => None,
+        }
+    }
+
     /// What a command that works on one partition would do with `--topic`, as the end of a sentence.
     pub(crate) const fn use_of_topic(&self) -> Option<&'static str> {
         match self {
@@ -371,7 +388,8 @@ mod tests {
                 // The variables for `append --key` and `--header` mustn't hide records from `read`, and that for
                 // its batches mustn't split the input of a command.
                 let has_none = command.get_name() == "read"
-                    && ["key", "key-hex", "header", "grep", "batch-records"].contains(&long);
+                    && ["key", "key-hex", "header", "grep", "batch-records", "partition"]
+                        .contains(&long);
                 // The sources of schemas imply `--decode`, so a variable would change what every `read` prints.
                 let is_for_decoding = long.starts_with("schema") || long == "message";
                 // The offsets that are overwritten or deleted are always named on the command line.

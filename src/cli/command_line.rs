@@ -149,14 +149,7 @@ fn complete(
     if let Command::Topics(args) = &mut cli.command {
         args.keep_only_given(matches);
     }
-    drop_configured_topic(&mut cli.command, matches);
-    if let Some(topic) = cli.command.topic_mut() {
-        log_target::choose_log_or_topic(matches, &mut cli.global.log, topic)?;
-    }
-    #[cfg(feature = "program")]
-    if target != LogTarget::Server {
-        check_truncated_topic(&cli, matches, file)?;
-    }
+    choose_logs(&mut cli, matches, target, file)?;
     choose_target(&mut cli, target);
 
     if let Command::Backup(args) = &mut cli.command {
@@ -193,6 +186,26 @@ fn complete(
 
     cli.place = find_place(&cli, matches, target);
     Ok(cli)
+}
+
+/// Leaves the command a topic, one log or neither, of what `--topic`, `--partition` and `--log` name.
+#[cfg_attr(not(feature = "program"), expect(unused_variables, reason = "only a server is checked"))]
+fn choose_logs(
+    cli: &mut Cli,
+    matches: &ArgMatches,
+    target: LogTarget,
+    file: Option<&ConfigFile>,
+) -> Result<(), Failure> {
+    drop_configured_topic(&mut cli.command, matches);
+    if let Some(topic) = cli.command.topic_mut() {
+        log_target::choose_log_or_topic(matches, &mut cli.global.log, topic)?;
+    }
+    #[cfg(feature = "program")]
+    if target != LogTarget::Server {
+        check_truncated_topic(cli, matches, file)?;
+    }
+    let Some((topic, partition)) = cli.command.partition_mut() else { return Ok(()) };
+    partition.narrow(topic, &mut cli.global.log, &TypedFlags::of(matches))
 }
 
 /// Drops a topic from the configuration file where it mustn't count: it would narrow `verify --all`, and let a bare

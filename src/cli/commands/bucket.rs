@@ -67,7 +67,7 @@ enum BucketCommand {
     #[command(after_long_help = TAKE_OVER_DETAILS)]
     TakeOver {
         /// Confirm that the bucket's current backup is replaced
-        #[arg(long)]
+        #[arg(short, long)]
         yes: bool,
 
         #[command(flatten)]

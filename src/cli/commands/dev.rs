@@ -60,7 +60,7 @@ pub(crate) struct DevArgs {
     /// Settings may follow, with Kafka's names: prices:6:cleanup.policy=compact:segment.ms=100
     ///
     /// If --dir has the topic already, these settings are changed, and another number of partitions is an error.
-    #[arg(long, value_name = "NAME[:PARTITIONS]", value_parser = TopicSpec::parse)]
+    #[arg(short, long, value_name = "NAME[:PARTITIONS]", value_parser = TopicSpec::parse)]
     topic: Vec<TopicSpec>,
 
     /// Use free ports for the addresses that aren't given, as is always done with a COMMAND

@@ -14,8 +14,9 @@ use crate::cli::parsing::local_time;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json, quoted};
+use crate::cli::reporting::output::{counted, print_json};
 use crate::cli::reporting::place::Placed;
+use crate::cli::reporting::suggestions::fill_name;
 use crate::cli::target::Target;
 use crate::log::{GroupReset, PartitionReset, ResetOptions, ResetTo};
 use crate::text::group_json::ResetDocument;
@@ -140,7 +141,6 @@ fn warn_of_shift(failure: Failure, options: ResetOptions) -> Failure {
 
 /// Completes the command that a hint suggests for looking at the group.
 fn advise(failure: Failure, group: &str) -> Failure {
-    let command = format!("groups describe {}", quoted(group.as_ref()));
-    let hint = failure.hint.as_ref().map(|hint| hint.replace("groups describe NAME", &command));
+    let hint = failure.hint.as_ref().map(|hint| fill_name(hint, group));
     Failure { hint, ..failure }
 }

@@ -9,6 +9,7 @@ use std::io::Write;
 use clap::Args;
 
 use self::report::Info;
+use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -37,8 +38,11 @@ Examples:
 #[command(after_long_help = DETAILS)]
 pub(crate) struct InfoArgs {
     /// Show each partition of this topic
-    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    #[arg(short, long, value_name = "NAME", value_parser = LogName::parse_topic)]
     pub(crate) topic: Option<LogName>,
+
+    #[command(flatten)]
+    pub(crate) partition: PartitionArgs,
 
     #[command(flatten)]
     pub(crate) server: ServerArgs,

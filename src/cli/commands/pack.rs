@@ -12,6 +12,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{binary_bytes, counted};
 use crate::cli::reporting::place::Place;
+use crate::cli::reporting::suggestions::fill_name;
 use crate::cli::reporting::{progress, recovery_notes};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{
@@ -82,6 +83,8 @@ pub(crate) fn run(
     let (default, named): (Vec<_>, Vec<_>) = chosen.partition(|log| log.name.is_default());
     if default.is_empty() && named.is_empty() {
         let hint = "add --compress, or choose a log's settings: `proglog logs set NAME --compact --compress`";
+        let name = args.only.as_ref().filter(|log| !log.is_default());
+        let hint = fill_name(hint, name.map_or("NAME", LogName::as_str));
         return Err(Failure::usage("no log is to be compressed or compacted").hint(hint).into());
     }
 

@@ -82,7 +82,7 @@ fn read(args: ReadArgs, context: &Context, out: &mut impl Write) -> anyhow::Resu
     check_delimiter(&args, &format)?;
     local_time::note(context, args.offset.time_points());
 
-    match Start::of(&args)? {
+    match Start::of(&args, &context.log)? {
         Start::Group { name, topic } => group::read(name, topic, &args, &format, context, out),
         Start::Cursor(name) => cursor::read(name, &args, format, context, out),
         Start::Offset => {
@@ -105,7 +105,7 @@ enum Start<'a> {
 
 impl Start<'_> {
     /// Finds the start, and rejects the flags that don't fit it.
-    fn of(args: &ReadArgs) -> Result<Start<'_>, Failure> {
+    fn of<'a>(args: &'a ReadArgs, log: &LogName) -> Result<Start<'a>, Failure> {
         if args.latest && (args.commits() || !matches!(args.offset, OffsetSpec::Start)) {
             let hint =
                 "leave out --offset, --cursor and --group; `--offset -1` is the newest record";
@@ -118,15 +118,21 @@ impl Start<'_> {
                 usage("--cursor and --group both say where to start", "leave one out")
             }
             (Some(name), None, Some(topic)) => Ok(Start::Group { name, topic }),
+            (Some(_), None, None) if args.partition.number.is_some() => usage(
+                "--group reads all partitions of a topic",
+                "leave out --partition, or use --cursor",
+            ),
+            (Some(_), None, None) if !log.is_default() => usage(
+                "--group needs a topic",
+                &format!("use `--topic {}` in place of --log, or use --cursor", log.topic()),
+            ),
             (Some(_), None, None) => {
                 usage("--group needs a topic", "add --topic NAME; for one log, use --cursor")
             }
             (None, Some(name), None) => Ok(Start::Cursor(name)),
-            (None, Some(_), Some(topic)) => usage(
+            (None, Some(_), Some(_)) => usage(
                 "a cursor belongs to one log, not to a topic",
-                &format!(
-                    "read one partition, as with --log {topic}, or use --group instead of --cursor"
-                ),
+                "read one partition, as with --partition 0, or use --group instead of --cursor",
             ),
             (None, None, _) if !args.command.is_empty() => usage(
                 "a command after `--` needs a cursor or a group",
@@ -247,7 +253,7 @@ fn print_latest<W: Write>(
     };
 
     let render = |record: &RecordRef<'_>, _: u32, text: &mut Vec<u8>| {
-        render(&args, &format, record, None, text)
+        render(&args, &format, record, args.partition.number, text)
     };
     let mut latest = Latest::new(&args, context, &render);
     let end = latest.scan(&target, &log)?;

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use self::report::{LogRepair, Summary};
+use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -60,8 +61,11 @@ pub(crate) struct RepairArgs {
     accept_loss: bool,
 
     /// Repair all partitions of this topic
-    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    #[arg(short, long, value_name = "NAME", value_parser = LogName::parse_topic)]
     pub(crate) topic: Option<LogName>,
+
+    #[command(flatten)]
+    pub(crate) partition: PartitionArgs,
 
     /// Where to save damaged files, in a numbered folder for each repair
     #[arg(long, env = "PROGLOG_QUARANTINE", value_name = "DIR")]

@@ -88,11 +88,12 @@ pub(crate) fn run(
         }
         None => args.bucket.check_unused()?,
     }
-    if args.only.is_some() {
-        let failure = Failure::usage("--log is for a restore from a bucket");
-        return Err(failure
-            .hint("`proglog -d BACKUP backup DIR --log NAME` copies one log of a directory")
-            .into());
+    if let Some(log) = &args.only {
+        let backup = quoted(from.as_os_str());
+        let dir = quoted(context.root.as_os_str());
+        let hint =
+            format!("`proglog -d {backup} backup {dir} --log {log}` copies one log of a directory");
+        return Err(Failure::usage("--log is for a restore from a bucket").hint(hint).into());
     }
     if args.accept_loss && !args.include_deleted {
         let message = "--accept-loss is for --include-deleted, or for a backup in a bucket";

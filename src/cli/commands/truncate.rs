@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cli::parsing::local_time;
+use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -47,8 +48,11 @@ pub(crate) struct TruncateArgs {
     before: TruncatePoint,
 
     /// Truncate all partitions of this topic, before `end` or a time
-    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    #[arg(short, long, value_name = "NAME", value_parser = LogName::parse_topic)]
     pub(crate) topic: Option<LogName>,
+
+    #[command(flatten)]
+    pub(crate) partition: PartitionArgs,
 
     /// Let holding cursors keep at most this much
     #[arg(long, env = "PROGLOG_HOLD_BYTES", value_name = "SIZE", default_value = "10GiB")]

@@ -10,6 +10,7 @@ use std::path::Path;
 use clap::Args;
 use serde::Serialize;
 
+use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -18,7 +19,10 @@ use crate::cli::reporting::progress;
 use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::readable_records::ReadableRecords;
 use crate::cli::system::{log_dir, named_log};
-use crate::log::{CatalogReader, Finding, LogEntry, LogName, Report, Verdict};
+use crate::log::{
+    CatalogError, CatalogReader, Finding, FindingKind, LogEntry, LogError, LogName, Offset,
+    Position, Report, Verdict,
+};
 
 const DETAILS: &str = "\
 Checks every frame, checksum, offset and timestamp, and that each index agrees with its store, and
@@ -36,6 +40,7 @@ Examples:
   proglog verify
   proglog verify --log @default
   proglog verify --topic orders
+  proglog verify --topic orders --partition 2
   proglog --dir backup verify --output json | jq .findings";
 
 /// Check every log and list what is wrong; changes nothing
@@ -47,8 +52,11 @@ pub(crate) struct VerifyArgs {
     pub(crate) all: bool,
 
     /// Check all partitions of this topic
-    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic, conflicts_with = "all")]
+    #[arg(short, long, value_name = "NAME", value_parser = LogName::parse_topic, conflicts_with = "all")]
     pub(crate) topic: Option<LogName>,
+
+    #[command(flatten)]
+    pub(crate) partition: PartitionArgs,
 }
 
 /// The result of one log's check.
@@ -56,6 +64,41 @@ struct Checked {
     report: Report,
     /// The intact records that a repair would discard.
     readable: Option<ReadableRecords>,
+    /// The failure if the log's directory is missing, or has no segment. Its hint takes the place of the advice.
+    missing: Option<Failure>,
+}
+
+impl Checked {
+    /// The result for a log that the catalog lists, but that has no segment.
+    fn of_missing(error: &LogError, dir: &Path) -> Checked {
+        let finding = Finding {
+            kind: FindingKind::MissingRecords,
+            segment: Offset(0),
+            offset: Offset(0),
+            position: Position(0),
+            message: format!("all segments are missing from {}", dir.display()),
+        };
+        let report = Report {
+            segments: 0,
+            records: 0,
+            store_bytes: 0,
+            lowest_offset: Offset(0),
+            next_offset: Offset(0),
+            unchecksummed: 0,
+            lost: 0,
+            live_writer: false,
+            findings: vec![finding],
+            untold: 0,
+        };
+        Checked { report, readable: None, missing: Some(error.into()) }
+    }
+
+    /// Reports the failure of a log without segments.
+    fn report_missing(&self, context: &Context) {
+        if let Some(failure) = &self.missing {
+            context.report(failure.clone());
+        }
+    }
 }
 
 /// Prints the findings and the advice. The last line is the verdict.
@@ -74,6 +117,7 @@ pub(crate) fn run(
 
     let (reader, entry) = named_log::entry(context)?;
     let checked = check(&reader, &entry, context)?;
+    checked.report_missing(context);
     if !context.is_json() {
         print_findings(&checked, "", context, out)?;
         advice::of(&checked, context, context).iter().for_each(|note| context.note(note));
@@ -112,14 +156,20 @@ fn end_without_catalog(
 
 /// Checks one log, whose segments the context points at.
 fn check(reader: &CatalogReader, entry: &LogEntry, context: &Context) -> Result<Checked, Failure> {
-    let (report, steps) = with_progress(context, |progress| reader.verify(entry, progress))?;
+    let (report, steps) = match with_progress(context, |progress| reader.verify(entry, progress)) {
+        Err(
+            error @ (LogError::Catalog(CatalogError::LogMissing { .. })
+            | LogError::NodeDamaged { .. }),
+        ) => return Ok(Checked::of_missing(&error, &context.dir)),
+        verified => verified?,
+    };
     if report.segments == 0 && !report.live_writer && report.verdict() != Verdict::Damaged {
         return Err(log_dir::failure(&context.dir));
     }
     // `repair` rejects a node's log.
     let is_repairable = !steps.is_empty() && log_dir::node_of(&context.dir).is_none();
     let readable = if is_repairable { ReadableRecords::find(&steps, reader, entry) } else { None };
-    Ok(Checked { report, readable })
+    Ok(Checked { report, readable, missing: None })
 }
 
 fn exit_of(report: &Report) -> Exit {
@@ -258,7 +308,7 @@ struct FindingDocument<'a> {
 }
 
 impl<'a> VerifyDocument<'a> {
-    fn new(Checked { report, readable }: &'a Checked) -> VerifyDocument<'a> {
+    fn new(Checked { report, readable, .. }: &'a Checked) -> VerifyDocument<'a> {
         VerifyDocument {
             log: None,
             verdict: json_word(exit_of(report)),

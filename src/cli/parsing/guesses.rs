@@ -18,14 +18,14 @@ use clap::Command;
 
 use self::line::{next_is_value, separated};
 pub(crate) use self::subject::IsTopic;
-use self::subject::{as_log_name, needs_one_log};
+use self::subject::{as_log_name, needs_partition};
 use self::table::{FILTERS, FLAGS, Flag, READERS, RECORD_FLAGS, SUBCOMMANDS, Value};
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::log_dir::is_log;
 use crate::log::LogName;
 use crate::text::offset_spec::OffsetSpec;
 
-/// The remark for a command that names a log where a topic was typed.
+/// The remark for a command that names a partition where only a topic was typed.
 const PARTITION_0: &str =
     "that is only partition 0, because each partition has its own offsets and cursors";
 
@@ -50,10 +50,8 @@ impl Guess {
     /// Guesses the meaning of a command line, whose first word is the program's name.
     pub(crate) fn of(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
         let mut guess = Guess::of_any_words(root, words, is_topic)?;
-        if let Some(at) = guess.words.iter().position(|word| word == "--topic")
-            && needs_one_log(root, guess.to_words())
-        {
-            guess.words[at] = "--log".into();
+        if needs_partition(root, guess.to_words()) {
+            guess.set("--partition", "0".as_ref());
             guess.remarks.insert(0, PARTITION_0.to_owned());
             guess.is_safe = false;
         }
@@ -83,9 +81,9 @@ impl Guess {
 
     /// The guess for the words of Unix tools and of everyday language.
     fn of_plain_words(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
-        let names_log = words
-            .iter()
-            .any(|word| line::value_of(&["--log", "--topic"], &word.to_string_lossy()).is_some());
+        let names_log = words.iter().map(|word| word.to_string_lossy()).any(|word| {
+            word.starts_with("-t") || line::value_of(&["--log", "--topic"], &word).is_some()
+        });
         let mut guess = Guess::default();
         let mut words: Vec<OsString> =
             words.iter().skip(1).flat_map(|word| separated(word)).collect();
@@ -271,9 +269,7 @@ impl Guess {
             }
             _ => return None,
         };
-        let is_whole =
-            name.partition_number() == 0 && ["read", "append", "truncate"].contains(&real);
-        self.set(if is_whole { "--topic" } else { "--log" }, word);
+        self.set(if name.partition_number() == 0 { "--topic" } else { "--log" }, word);
         self.has_found_topic = real == "append";
         self.is_safe = false;
         Some(())

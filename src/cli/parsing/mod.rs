@@ -1,7 +1,8 @@
 //! Flags, configuration and help.
 //!
 //! - Shared flags: `log_args`, `server_args`, `log_target` (directory or server), `local_time`, `flag_requirements`,
-//!   `name_pattern`. `typed_flags` finds those that have no effect, and `place_flags` those that hints repeat.
+//!   `name_pattern`, `partition_args`. `typed_flags` finds those that have no effect, and `place_flags` those that hints
+//!   repeat.
 //! - `settings` merges the command line, the environment and the configuration file.
 //! - Usage errors: `usage_error`, `guesses` (suggestions), `partition_hints` (wrong names of partitions), `missing`
 //!   (features that this build lacks). `server_hints` leads from a directory to its server.
@@ -16,6 +17,7 @@ pub(super) mod log_args;
 pub(super) mod log_target;
 pub(super) mod missing;
 pub(super) mod name_pattern;
+pub(super) mod partition_args;
 pub(super) mod partition_hints;
 pub(super) mod place_flags;
 pub(super) mod settings;

@@ -61,7 +61,7 @@ fn corrected(words: &[OsString], name: &str, log: &LogName) -> Option<Vec<OsStri
     if !name.contains('~') && DESTRUCTIVE.into_iter().any(has) {
         return None;
     }
-    let (at, n_words) = ["--log", "--topic"].into_iter().find_map(|flag| {
+    let (at, n_words) = ["--log", "--topic", "-t"].into_iter().find_map(|flag| {
         let apart = words.windows(2).position(|pair| pair[0] == flag && pair[1] == name);
         let joined = words.iter().position(|word| *word == *format!("{flag}={name}"));
         apart.map(|at| (at, 2)).or(joined.map(|at| (at, 1)))

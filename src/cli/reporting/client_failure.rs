@@ -39,7 +39,7 @@ fn from_refusal(refusal: &Refusal) -> Failure {
     let mut failure = Failure::new(exit_by_code(code), code.clone(), message.clone());
     failure.fields.extend(numbers.iter().map(|(name, number)| (name.clone(), (*number).into())));
     let own_hint = Some(hint_with_flags(&refusal.hint).to_owned()).filter(|hint| !hint.is_empty());
-    failure.hint = hint_by_code(code, &failure.fields).or(own_hint);
+    failure.hint = hint_by_code(code, message, &failure.fields).or(own_hint);
     failure
 }
 

@@ -8,7 +8,8 @@ use serde_json::{Map, Value};
 use super::exit::Exit;
 use super::failure::Failure;
 use super::output::quoted;
-use crate::log::{CatalogError, LogError};
+use super::suggestions::fill_name;
+use crate::log::{CatalogError, LogError, LogName};
 use crate::text::error_class::ErrorClass;
 
 /// The hint for a record that exceeds a limit which this command line can raise.
@@ -18,14 +19,9 @@ impl From<&LogError> for Failure {
     fn from(error: &LogError) -> Failure {
         let code = error.code();
         let fields = fields(error);
-        let hint = hint(error).or_else(|| hint_by_code(code, &fields));
-        Failure {
-            exit: ErrorClass::of(error).into(),
-            code: code.into(),
-            message: error.to_string(),
-            hint,
-            fields,
-        }
+        let message = error.to_string();
+        let hint = hint(error).or_else(|| hint_by_code(code, &message, &fields));
+        Failure { exit: ErrorClass::of(error).into(), code: code.into(), message, hint, fields }
     }
 }
 
@@ -45,30 +41,36 @@ const END_TRANSACTION: &str = "`proglog transactions list` shows the open transa
                                end one with `proglog transactions abort ID`";
 
 /// The hint for an error code that a directory and a server have in common.
-pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<String> {
+pub(crate) fn hint_by_code(
+    code: &str,
+    message: &str,
+    fields: &Map<String, Value>,
+) -> Option<String> {
+    let named = |hint: &str| Some(fill_name(hint, name_in(message).as_deref().unwrap_or("NAME")));
     let next = fields.get("next");
     match code {
         "offset_out_of_range" if next.is_some() && next == fields.get("lowest") => {
             Some("the log is empty".into())
         }
         "offset_out_of_range" => Some("`proglog info` shows what the log holds".into()),
-        "no_such_log" => Some(
-            "`proglog logs list` shows the logs, and `proglog logs create NAME` creates one".into(),
+        "no_such_log" => named(
+            "`proglog logs list` shows the logs, and `proglog logs create NAME` creates this one",
         ),
         "evicted" => Some("only the server reads evicted records: add --server HOST:PORT".into()),
-        "log_exists" => Some("`proglog logs set NAME` changes its settings".into()),
-        "no_such_topic" => Some(
-            "`proglog topics list` shows the topics, and `proglog topics create NAME` creates one"
-                .into(),
+        "log_exists" => named("`proglog logs set NAME` changes its settings"),
+        "no_such_topic" => named(
+            "`proglog topics list` shows the topics, and `proglog topics create NAME` creates this one",
         ),
-        "topic_exists" => Some("`proglog topics set NAME` changes its partitions and settings".into()),
-        "bad_partitions" => Some("choose a number in that range; `topics set` adds partitions, and removes none".into()),
+        "topic_exists" => named("`proglog topics set NAME` changes its partitions and settings"),
+        "bad_partitions" => Some(
+            "choose a number in that range; `topics set` adds partitions, and removes none".into(),
+        ),
         "no_such_cursor" => Some("`proglog cursors list` shows those of the log".into()),
         "cursor_mismatch" => {
             Some("another reader has changed it; `proglog cursors list` shows where it is".into())
         }
         "no_such_group" => Some("`proglog groups list` shows the groups".into()),
-        "no_such_offset" => Some("`proglog groups describe NAME` shows its offsets".into()),
+        "no_such_offset" => named("`proglog groups describe NAME` shows its offsets"),
         "no_such_transaction" | "transaction_not_open" => {
             Some("`proglog transactions list` shows the open transactions".into())
         }
@@ -76,10 +78,9 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
         "group_active" if fields.get("members").is_some_and(|n_members| *n_members == 0) => {
             Some(END_TRANSACTION.into())
         }
-        "group_active" => Some(
+        "group_active" => named(
             "stop its consumers, which `proglog groups describe NAME` shows; if they are gone for good, \
-             `groups reset` and `groups delete` take --force"
-                .into(),
+             `groups reset` and `groups delete` take --force",
         ),
         "offset_mismatch" => {
             let expected = fields.get("expected")?.as_u64()?;
@@ -95,6 +96,14 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
             })
         }
         _ => None,
+    }
+}
+
+/// The group, the log or the topic that a message is about. A server's rejection has that name nowhere else.
+fn name_in(message: &str) -> Option<String> {
+    match message.strip_prefix("group ") {
+        Some(rest) => serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok(),
+        None => LogName::new(message.split('`').nth(1)?).ok().map(|name| name.to_string()),
     }
 }
 
@@ -259,6 +268,13 @@ mod tests {
         assert_eq!((failure.exit, &*failure.code), (Exit::NotInLog, "offset_out_of_range"));
         assert_eq!(Value::from(failure.fields), json!({"offset": 9, "lowest": 2, "next": 5}));
         assert!(failure.hint.is_some_and(|hint| hint.contains("proglog info")));
+    }
+
+    #[test]
+    fn a_hint_names_the_group() {
+        let error = CatalogError::GroupActive { name: "my group".to_owned(), n_members: 1 };
+        let hint = Failure::from(LogError::from(error)).hint.expect("a hint");
+        assert!(hint.contains("`proglog groups describe 'my group'`"), "{hint}");
     }
 
     #[test]

@@ -112,6 +112,23 @@ pub(crate) fn complete(text: &str, place: &PlaceFlags, scope: &Scope) -> String 
     completed + rest
 }
 
+/// Puts a name in the place of `NAME` in the commands of a text.
+pub(crate) fn fill_name(text: &str, name: &str) -> String {
+    let name = quoted(name.as_ref());
+    let fill = |part: &str| match part.split_once(" NAME") {
+        Some((before, after)) if part.starts_with("proglog ") => {
+            // Without the separator, the name would be taken for a flag.
+            if name.trim_start_matches(['\'', '"']).starts_with('-') {
+                format!("{before}{after} -- {name}")
+            } else {
+                format!("{before} {name}{after}")
+            }
+        }
+        _ => part.to_owned(),
+    };
+    Vec::from_iter(text.split('`').map(fill)).join("`")
+}
+
 fn complete_command(command: &str, place: &PlaceFlags, scope: &Scope) -> String {
     // A quoted name may contain the separator of the operands.
     let mut separators = command.match_indices(" -- ").map(|(start, _)| start);
@@ -191,6 +208,18 @@ mod tests {
             ("transactions abort -- -x", &server, "transactions abort --server h:1 -- -x"),
         ] {
             assert_eq!(completed(command, place), expected);
+        }
+    }
+
+    #[test]
+    fn a_name_is_filled_in_as_one_operand() {
+        for (name, command) in [
+            ("t", "logs set t --compact"),
+            ("a b", "logs set 'a b' --compact"),
+            ("-t", "logs set --compact -- -t"),
+        ] {
+            let text = fill_name("NAME: `proglog logs set NAME --compact`", name);
+            assert_eq!(text, format!("NAME: `proglog {command}`"));
         }
     }
 

@@ -30,6 +30,15 @@ pub(crate) fn locate_for_repair(context: &mut Context) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Like [`locate`], for a command that itself reports a log whose directory is missing.
+pub(crate) fn locate_even_if_missing(context: &mut Context) -> anyhow::Result<()> {
+    if !context.log.is_default() {
+        let (catalog, entry) = find(&context.root, &context.log)?;
+        context.dir = catalog.path_of(&entry);
+    }
+    Ok(())
+}
+
 /// Like [`locate`], but also finds the log of a damaged catalog, for a command that only prints records.
 pub(crate) fn locate_to_print(context: &mut Context) -> anyhow::Result<()> {
     locate(context).or_else(|error| {

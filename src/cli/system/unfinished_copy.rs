@@ -6,6 +6,7 @@ use super::log_dir::finish_copy;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::reporting::suggestions::fill_name;
 use crate::log::{CatalogReader, LogEntry, Offset};
 
 /// Fails if a directory has a topic whose first copy hasn't finished, and warns if it is a backup that ends before
@@ -60,11 +61,11 @@ pub(crate) fn check_end(
     );
     let hint = format!(
         "use an intact copy of the backup. To accept this one as it is, run `proglog -d {} --log {} cursors set NAME \
-         end` for each such cursor",
+         end`, and the same for each other such cursor",
         quoted(dir.as_os_str()),
         log.name
     );
     Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
-        .hint(hint)
+        .hint(fill_name(&hint, &cursor.name))
         .field("topic", log.name.topic()))
 }

@@ -8,7 +8,7 @@ use crate::log::catalog::OutcomeWatch;
 use crate::log::single::opening::bounds::Bounds;
 
 /// The lost offsets, unless all of them are deleted anyway.
-pub(super) fn find(
+pub(in crate::log) fn find(
     dir: &LogDir,
     watch: &mut OutcomeWatch,
 ) -> Result<Option<Range<Offset>>, LogError> {

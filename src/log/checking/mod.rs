@@ -9,7 +9,7 @@ mod entries;
 mod entry_order;
 pub(in crate::log) mod finding;
 pub(in crate::log) mod losses;
-mod lost_start;
+pub(in crate::log) mod lost_start;
 mod outcomes_check;
 mod quarantine;
 pub(in crate::log) mod repair;

@@ -1,6 +1,7 @@
 //! `CatalogReader`: what a consumer needs of a directory, also beside a writer: its logs, and their cursors.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,18 +10,19 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::base::types::Offset;
-use crate::log::base::types::{CatalogError, LogError, LogId};
+use crate::log::base::types::{CatalogError, CorruptReason, Corruption, LogError, LogId};
 use crate::log::catalog::{
     Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
-    SharedCatalog,
+    OutcomeWatch, SharedCatalog,
 };
 use crate::log::checking::dump::dump_outcomes;
 use crate::log::checking::finding::Finding;
+use crate::log::checking::lost_start;
 use crate::log::checking::repair::{self, Consent, Repaired};
 use crate::log::checking::repair_plan::{Plan, RepairStep};
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::LogReader;
-use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::opening::bounds::{Bounds, lost_start_damage};
 use crate::log::single::transactions::Outcomes;
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
@@ -122,6 +124,24 @@ impl CatalogReader {
     /// Like [`LogReader::open`] for a log of this directory, without reading the catalog again.
     pub(crate) fn read_at(&self, dir: &Path) -> Result<LogReader, LogError> {
         LogReader::open_in(&self.open_dir(dir)?, self.shared_with(dir))
+    }
+
+    /// The places where the log in `dir` lacks any of these offsets: before, between or after its segments.
+    pub(crate) fn gaps_at(
+        &self,
+        dir: &Path,
+        offsets: &Range<u64>,
+    ) -> Result<Vec<Corruption>, LogError> {
+        let log_dir = self.open_dir(dir)?;
+        let mut watch = OutcomeWatch::new(&log_dir, self.shared_with(dir));
+        let lost_start = lost_start::find(&log_dir, &mut watch)?;
+        let mut damage = Vec::from_iter(lost_start.map(|lost| lost_start_damage(&log_dir, &lost)));
+        damage.extend(self.read_at(dir)?.recovery().damage);
+        damage.retain(|gap| match gap.reason {
+            CorruptReason::Missing { next } => gap.offset.0 < offsets.end && offsets.start < next.0,
+            _ => false,
+        });
+        Ok(damage)
     }
 
     /// See [`dump_outcomes`].

@@ -14,6 +14,7 @@
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
 //! - `topics`: all partitions of a topic, and the commands that mean one
+//! - `partitions`: `--partition` and the short flags, and the checks of a partition that lacks files
 //! - `limits`: the settings that apply to a log, and what a change of them removes
 //! - `growth`: many partitions, many inputs, and long lists in a configuration
 //! - `topic_appends` and `topic_routes`: writing, reading and emptying topics, by commands and over HTTP
@@ -70,6 +71,7 @@ mod notes;
 mod own_files;
 mod pack;
 mod pack_kills;
+mod partitions;
 mod ranges;
 mod retries;
 mod server;

@@ -60,11 +60,12 @@ pub(crate) struct AppendArgs {
     pub(crate) meant_record: Option<String>,
 
     /// Append to the partitions of this topic
-    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    #[arg(short, long, value_name = "NAME", value_parser = LogName::parse_topic)]
     pub(crate) topic: Option<LogName>,
 
     /// With --topic: the partition of all records; or `key`, to ignore the partitions that records name
-    #[arg(long, value_name = "N|key", value_parser = PartitionChoice::parse, requires = "topic")]
+    #[arg(short, long, value_name = "N|key", requires = "topic")]
+    #[arg(value_parser = PartitionChoice::parse)]
     pub(super) partition: Option<PartitionChoice>,
 
     /// With --topic: how a key chooses its partition [default: murmur2, but fail if the newest keys fit only another]

@@ -9,6 +9,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result};
+use crate::cli::reporting::suggestions::fill_name;
 use crate::cluster::StoppedServer;
 
 pub(super) fn run(context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
@@ -29,7 +30,8 @@ fn has_begun(found: &StoppedServer, cluster: &str) -> Failure {
         "cluster {cluster} has begun, and this node has {} of it: nothing was changed",
         counted(n_records, "record")
     );
-    Failure::new(Exit::Precondition, "has_begun", message).hint(
-        "`proglog cluster remove NAME` takes a node out of a cluster that has others; keep the directory until that has succeeded",
-    )
+    let hint = "`proglog cluster remove NAME` takes a node out of a cluster that has others; keep the directory until \
+                that has succeeded";
+    let name = found.membership.server.as_ref().map_or("NAME", |peer| &peer.name);
+    Failure::new(Exit::Precondition, "has_begun", message).hint(fill_name(hint, name))
 }

@@ -77,7 +77,7 @@ pub(super) enum GroupsCommand {
         name: String,
 
         /// Delete only its offsets in this topic; its members may go on consuming others
-        #[arg(long, value_name = "NAME")]
+        #[arg(short, long, value_name = "NAME")]
         topic: Option<LogName>,
 
         /// Confirm that its offsets are removed for good
@@ -107,11 +107,11 @@ pub(super) struct ResetArgs {
     pub(super) name: String,
 
     /// The topic in which it moves
-    #[arg(long, value_name = "NAME")]
+    #[arg(short, long, value_name = "NAME")]
     pub(super) topic: LogName,
 
     /// The only partition in which it moves [default: all]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
     pub(super) partition: Option<u32>,
 
     /// Where it continues; also earliest or latest

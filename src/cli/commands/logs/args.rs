@@ -75,7 +75,7 @@ pub(super) enum LogsCommand {
         name: LogName,
 
         /// Really delete it
-        #[arg(long)]
+        #[arg(short, long)]
         yes: bool,
 
         #[command(flatten)]

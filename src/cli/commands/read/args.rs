@@ -8,6 +8,7 @@ use clap::Args;
 use super::decoding::{DecodeArgs, Decoder};
 use super::filter_args::FilterArgs;
 use crate::cli::parsing::local_time;
+use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::log::{Cursor, GroupChange, LogName};
@@ -41,6 +42,7 @@ Examples:
   proglog read --offset @-1h --format '%o %t %v'
   proglog read --key order-7 --grep refund -i
   proglog read --topic orders --key order-7 --format '%p %o %v'
+  proglog read -t orders -p 2 --offset 100:110
   proglog read --topic orders --decode --grep 4711
   proglog read --log prices --latest --format '%k %v'
   proglog read --chomp > lines              gives back a file whose last line had no end
@@ -61,7 +63,7 @@ formats use the stored bytes. --grep searches the JSON. --key matches the JSON, 
 or the stored bytes. --latest compares the stored bytes of keys.
 
 With --topic the records of all partitions are merged by time, and JSON has their `partition`. Offsets in
-numbers and cursors belong to one partition: --log orders reads partition 0, --log orders~1 the next.
+numbers and cursors belong to one partition, so they need --partition.
 
 With --cursor or --group, the start of --offset counts only the first time. After a crash records may come again,
 but none is skipped. A pipe hides the failure of its reader, so let proglog run a COMMAND instead. It
@@ -78,8 +80,12 @@ pub(crate) struct ReadArgs {
     pub(super) offset: OffsetSpec,
 
     /// Read all partitions of this topic, merged by time
-    #[arg(long, env = "PROGLOG_TOPIC", value_name = "NAME", value_parser = LogName::parse_topic)]
+    #[arg(short, long, env = "PROGLOG_TOPIC", value_name = "NAME")]
+    #[arg(value_parser = LogName::parse_topic)]
     pub(crate) topic: Option<LogName>,
+
+    #[command(flatten)]
+    pub(crate) partition: PartitionArgs,
 
     /// Print only each key's newest record, unless it deletes the key; records without a key count as one key
     #[arg(long)]

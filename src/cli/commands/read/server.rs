@@ -68,7 +68,7 @@ pub(super) fn connect(
     context: &Context,
     times: &[u64],
 ) -> Result<(BlockingClient, FullStatus), Failure> {
-    if format.has_position() {
+    if format.has_position() && args.partition.number.is_none() {
         let message = "%p is a position in a file, which a server doesn't report";
         return Err(Failure::usage(message).hint("read the server's directory instead"));
     }

@@ -56,6 +56,7 @@ pub(super) fn printer<'a, W: Write>(
         context,
         out,
         format,
+        partition: args.partition.number,
         delimiter: args.delimiter.unwrap_or(b'\n'),
         range,
         start_time_us: None,

@@ -38,7 +38,7 @@ pub(super) struct BucketArgs {
     take_over: bool,
 
     /// Confirm --take-over
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
 
     #[command(flatten)]

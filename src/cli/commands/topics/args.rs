@@ -77,7 +77,7 @@ pub(super) enum TopicsCommand {
         name: LogName,
 
         /// Really delete it
-        #[arg(long)]
+        #[arg(short, long)]
         yes: bool,
 
         #[command(flatten)]

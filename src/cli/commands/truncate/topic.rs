@@ -37,7 +37,7 @@ pub(super) fn truncate(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     if matches!(point, TruncatePoint::Offset(_)) {
-        let hint = format!("use end or @TIME; or truncate one partition, as with --log {name}");
+        let hint = "use end or @TIME; or truncate one partition, as with --partition 0";
         return Err(Failure::usage("each partition of a topic has its own offsets")
             .hint(hint)
             .into());

@@ -9,6 +9,9 @@ use crate::log::{Finding, FindingKind, Verdict};
 /// The notes for one log, whose context is `of_log`. Commands that can cover all logs of the check get the target
 /// `of_checked`, so that many logs share one note.
 pub(super) fn of(checked: &Checked, of_log: &Context, of_checked: &Context) -> Vec<String> {
+    if checked.missing.is_some() {
+        return Vec::new();
+    }
     let report = &checked.report;
     let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
     if has(FindingKind::IncompleteCopy) {

@@ -40,6 +40,11 @@ pub(super) fn verify(
         }
 
         let exit = match checked {
+            Ok(checked) if checked.missing.is_some() => {
+                checked.report_missing(&context);
+                take(checked, &context)?;
+                Exit::Damaged
+            }
             Ok(checked) => {
                 let exit = exit_of(&checked.report);
                 take(checked, &context)?;

@@ -39,7 +39,6 @@ struct Parts {
     /// The words that are neither flags nor their values.
     names: Vec<String>,
     topic: Option<String>,
-    partition: Option<String>,
     group: Option<String>,
     broker: Option<String>,
     record: Option<String>,
@@ -130,7 +129,6 @@ impl Parts {
     fn take_value(&mut self, meaning: Meaning, flag: &str, value: &str) {
         let part = match meaning {
             Meaning::Topic => &mut self.topic,
-            Meaning::Partition => &mut self.partition,
             Meaning::Group => &mut self.group,
             Meaning::Broker => &mut self.broker,
             Meaning::Record => &mut self.record,
@@ -171,11 +169,11 @@ impl Parts {
         (!self.names.is_empty()).then(|| self.names.remove(0))
     }
 
-    /// The topic without the partition that may follow it, as in Kafka's `orders:1`.
+    /// The topic. A partition that follows it, as in Kafka's `orders:1`, becomes a flag.
     fn take_topic(&mut self) -> Option<String> {
         let topic = self.topic.take()?;
         let Some((topic, partition)) = topic.split_once([':', '~']) else { return Some(topic) };
-        self.partition = Some(partition.to_owned());
+        self.flags.splice(..0, ["--partition".to_owned(), partition.to_owned()]);
         Some(topic.to_owned())
     }
 
@@ -189,17 +187,10 @@ impl Parts {
             self.topic = self.take_name();
         }
         let mut words = vec![action.command.to_owned()];
-        match (self.take_topic(), self.partition.take()) {
-            (None, None) if action.is_own && self.broker.is_some() => {}
-            (None, _) => return None,
-            (Some(topic), None) => words.extend(["--topic".to_owned(), topic]),
-            (Some(topic), Some(number)) if action.command == "append" => {
-                words.extend(["--topic".to_owned(), topic, "--partition".to_owned(), number]);
-            }
-            (Some(topic), Some(number)) => {
-                let log = LogName::new(&topic).ok()?.partition(number.parse().ok()?)?;
-                words.extend(["--log".to_owned(), log.to_string()]);
-            }
+        match self.take_topic() {
+            Some(topic) => words.extend(["--topic".to_owned(), topic]),
+            None if action.is_own && self.broker.is_some() => {}
+            None => return None,
         }
         if action.command == "append" && self.names.iter().all(|file| Path::new(file).is_file()) {
             words.append(&mut self.names);
@@ -229,9 +220,6 @@ impl Parts {
             }
             None => {}
         }
-        words.extend(
-            self.partition.take().into_iter().flat_map(|it| ["--partition".to_owned(), it]),
-        );
         Some(words)
     }
 
@@ -254,7 +242,7 @@ impl Parts {
 
     /// Adds the flags to the subcommand and its names. `None` if a part of the line has found no use.
     fn finish(mut self, mut words: Vec<String>) -> Option<Translation> {
-        if !self.names.is_empty() || self.group.is_some() || self.partition.is_some() {
+        if !self.names.is_empty() || self.group.is_some() {
             return None;
         }
         let verb = words.get(1).map_or("", String::as_str);

@@ -22,10 +22,15 @@ pub(super) fn as_log_name(word: &OsStr, is_topic: IsTopic<'_>) -> Option<LogName
     (!looks_like_file || is_topic(&name.topic_name())).then_some(name)
 }
 
-/// Whether a command line has an offset or a cursor, which `read --topic` and `truncate --topic` reject.
-pub(super) fn needs_one_log(root: &Command, words: Vec<OsString>) -> bool {
+/// Whether a command line has a whole topic, and an offset or a cursor, which belong to one partition.
+pub(super) fn needs_partition(root: &Command, words: Vec<OsString>) -> bool {
     let Ok(matches) = root.clone().try_get_matches_from(words) else { return false };
     match matches.subcommand() {
+        Some(("read" | "truncate", flags))
+            if !flags.contains_id("topic") || flags.contains_id("partition") =>
+        {
+            false
+        }
         Some(("read", read)) => {
             let offset = read.get_one::<OffsetSpec>("offset");
             matches!(offset, Some(OffsetSpec::From(_) | OffsetSpec::Range { .. }))

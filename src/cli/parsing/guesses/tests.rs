@@ -39,6 +39,7 @@ fn what_only_reads_and_has_one_meaning_is_done() {
         ("head -3", "read --count 3"),
         ("get 7", "read --offset 7 --count 1"),
         ("cat", "read"),
+        ("tail -t orders -p 1", "read -t orders -p 1 --offset -10"),
         ("consume -g tea", "read -g tea"),
         ("ls", "info"),
         ("stats --json", "info --output json"),
@@ -112,13 +113,14 @@ fn no_guess_stands_for_what_is_there() {
 fn the_words_of_kafka_tools_are_translated() {
     for (typed, meant) in [
         ("produce new", "append --topic new"),
-        ("topic produce orders -p 1 -k a", "append --topic orders --partition 1 -k a"),
+        ("topic produce orders -p 1 -k a", "append --topic orders -p 1 -k a"),
         ("-b h -Pt orders -K: -Z", "append --topic orders -K : -Z --server h:8400"),
         ("put orders", "append --topic orders"),
         ("consume orders --since 1h", "read --topic orders --offset @-1h"),
         ("consume orders -g mailer", "read --topic orders --group mailer"),
         ("consume --topic orders -g mailer", "read --topic orders --group mailer"),
-        ("read -t orders -g tea -f", "read --topic orders -g tea -f"),
+        ("consume -t orders -g mailer", "read --topic orders --group mailer"),
+        ("consume orders -p 1 -o 5", "read --topic orders -p 1 --offset 5"),
         ("-t orders", "read --topic orders"),
         (
             "topic consume orders -o :end -f json",
@@ -126,7 +128,7 @@ fn the_words_of_kafka_tools_are_translated() {
         ),
         ("group seek g --to start", "groups reset g --topic NAME --to start"),
         ("-b a:9092,b:19092,c:7000 -L", "topics list --server a:8400,b:8400,c:7000"),
-        ("info orders", "info --log orders"),
+        ("info orders", "info --topic orders"),
         (
             "kafka-transactions.sh --bootstrap-server h:9092 describe --transactional-id a",
             "transactions list a --all --server h:8400",
@@ -141,7 +143,7 @@ fn the_words_of_kafka_tools_are_translated() {
             "transactions abort ID",
         ),
         ("truncate orders --before end", "truncate --topic orders --before end"),
-        ("truncate orders --before 100", "truncate --log orders --before 100"),
+        ("truncate orders --before 100", "truncate --topic orders --before 100 --partition 0"),
         ("topics --create --topic x --config cleanup.policy=compact", "topics create x --compact"),
         ("group seek g --topics t --to 1797674400", "groups reset g --topic t --to @1797674400"),
         (

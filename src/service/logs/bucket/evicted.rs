@@ -40,10 +40,10 @@ pub(in crate::service) fn unavailable(reason: &str) -> LogError {
 }
 
 /// The error of a step that would remove the records from the bucket which a log has lost before its oldest segment.
-pub(super) fn lost_start_error(lost: &Range<Offset>) -> LogError {
+pub(super) fn lost_start_error(log: &LogName, lost: &Range<Offset>) -> LogError {
     let reason = format!(
         "it has lost {} from its disk: restore a backup, or give them up with `proglog truncate --before {} \
-         --log NAME`",
+         --log {log}`",
         offset_range(lost),
         lost.end
     );

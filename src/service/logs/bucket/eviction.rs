@@ -225,7 +225,7 @@ async fn check_lost_start(
         log.with_files(&mut |_| Ok(()))?;
         match log.lost_start() {
             Some(lost) if lost.end == log.offsets().start && copied_from < lost.end => {
-                Err(lost_start_error(&lost))
+                Err(lost_start_error(&name, &lost))
             }
             _ => Ok(()),
         }

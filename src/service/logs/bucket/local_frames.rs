@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::evicted::lost_start_error;
 use crate::log::copies::bucket::{BucketCopy, PackBuilder, PackInfo, PackReader};
-use crate::log::{CommittedLog, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
+use crate::log::{CommittedLog, Frames, LogEntry, LogError, LogName, ONLY_GAPS, Offset};
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::text::time::now_us;
 
@@ -195,16 +195,20 @@ impl Plan {
 }
 
 /// Fails unless the frames after a copy's packs can still be read from the disk. Lost ones may stay in increments.
-pub(super) fn check_local(copy: &BucketCopy, survey: &Survey) -> Result<(), LogError> {
+pub(super) fn check_local(
+    log: &LogName,
+    copy: &BucketCopy,
+    survey: &Survey,
+) -> Result<(), LogError> {
     if let Some(lost) = &survey.lost {
-        return if copy.end >= lost.end { Ok(()) } else { Err(lost_start_error(lost)) };
+        return if copy.end >= lost.end { Ok(()) } else { Err(lost_start_error(log, lost)) };
     }
     if copy.packed_to().max(survey.start) >= survey.first_local {
         return Ok(());
     }
     let reason = format!(
         "the offsets from {} up to {} are neither on the disk nor in a pack: `proglog truncate --before {1} --log \
-         NAME` gives them up",
+         {log}` gives them up",
         copy.packed_to(),
         survey.first_local
     );

@@ -150,7 +150,7 @@ impl<'a> Upload<'a> {
         for copy in stored.copies_mut().filter(|copy| copy.end < survey.start.min(log.end)) {
             copy.raise_start(survey.start);
         }
-        local_frames::check_local(&stored.copy, &survey)?;
+        local_frames::check_local(&log.entry.name, &stored.copy, &survey)?;
         match self.advance(log, stored, &survey).await {
             // Retention has removed records since the survey, and the next one finds the new start.
             Err(ServiceError::OutOfRange { offset, lowest, .. })
@@ -185,7 +185,8 @@ impl<'a> Upload<'a> {
         // Only a pack for size or age is missed, since the increments of such a log pile up.
         let lacks_pack = !has_packed && (is_full || (log.is_pack_due(stored) && !log.packs_early));
         if lacks_pack && let Some(lost) = &survey.lost {
-            self.unpacked.insert(log.entry.name.clone(), lost_start_error(lost).to_string());
+            let reason = lost_start_error(&log.entry.name, lost).to_string();
+            self.unpacked.insert(log.entry.name.clone(), reason);
         }
 
         if !has_packed && stored.copy.end < log.end {
@@ -193,7 +194,7 @@ impl<'a> Upload<'a> {
                 self.extend_by_increment(log, &mut stored.copy).await? == Extension::Blocked;
         }
         if is_blocked && let Some(lost) = &survey.lost {
-            return Err(lost_start_error(lost).into());
+            return Err(lost_start_error(&log.entry.name, lost).into());
         }
         if is_blocked && survey.start < survey.first_local {
             let reason =

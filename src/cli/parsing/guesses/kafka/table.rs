@@ -10,7 +10,6 @@ pub(super) enum Meaning {
     /// A flag of proglog, and a function that converts the value.
     Flag(&'static str, fn(&str) -> String),
     Topic,
-    Partition,
     Group,
     TransactionalId,
     Broker,
@@ -34,7 +33,7 @@ pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     // The console consumer's properties only say how it prints.
     ("read", &["--property"], Meaning::LeftOut),
     ("", &["-X", "--property", "--config"], Meaning::Property),
-    ("read", &["-p", "--partition", "--partitions"], Meaning::Partition),
+    ("read", &["--partitions"], Meaning::Flag("--partition", same)),
     ("read", &["-o", "--offset"], Meaning::Flag("--offset", position)),
     ("read", &["--tail"], Meaning::Flag("--offset", newest)),
     ("read", &["-c", "--num", "--max-messages"], Meaning::Flag("--count", same)),
@@ -42,7 +41,6 @@ pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     ("read", &["-J"], Meaning::Switch(&["--format", "json"])),
     ("read", &["-g", "-G", "--group"], Meaning::Flag("--group", same)),
     ("read", &["-f"], Meaning::LeftOut),
-    ("append", &["-p", "--partition"], Meaning::Partition),
     ("append", &["-K"], Meaning::Flag("-K", same)),
     ("append", &["-Z"], Meaning::Switch(&["-Z"])),
     ("append", &["-l"], Meaning::Switch(&[])),
@@ -52,7 +50,6 @@ pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     ("topics", &["-r", "--replicas", "--replication-factor"], Meaning::LeftOut),
     ("topics", &["-c", "--topic-config", "--set"], Meaning::Property),
     ("groups", &["-g", "--group"], Meaning::Group),
-    ("groups", &["-p", "--partition"], Meaning::Partition),
     ("groups describe", &["--all-groups", "--members", "--offsets"], Meaning::Switch(&[])),
     ("groups reset", &["--to-earliest", "--oldest"], Meaning::Switch(&["--to", "start"])),
     ("groups reset", &["--to-latest", "--newest"], Meaning::Switch(&["--to", "end"])),
