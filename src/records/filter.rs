@@ -5,6 +5,7 @@ use std::ops::Range;
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::json_escapes;
+use super::json_key::JsonKey;
 use crate::log::{Header, RecordRef};
 
 /// The longest pattern, and the most memory for its compiled form. The time of a match is linear in both that and the
@@ -33,10 +34,14 @@ pub struct RecordFilter {
     pub(crate) grep: Option<Pattern>,
     pub(crate) inverted_grep: Option<Pattern>,
     /// Whether a key or a header's value that is a decimal number also matches the eight bytes of Java's `Long`. Only
-    /// HTTP offers this and the next option.
+    /// HTTP offers this and the following options.
     pub(crate) matches_longs: bool,
     /// Whether a search reports where `grep` has matched in each value.
     pub(crate) locates_match: bool,
+    /// `key` once more, if it also matches keys that say the same as JSON.
+    pub(crate) json_key: Option<JsonKey>,
+    /// A pattern for the key, in place of `key`.
+    pub(crate) key_grep: Option<Pattern>,
 }
 
 /// A compiled regular expression.
@@ -122,10 +127,23 @@ impl RecordFilter {
     #[must_use]
     #[inline]
     pub fn matches(&self, record: &RecordRef<'_>) -> bool {
-        self.key.as_deref().is_none_or(|key| record.key.is_some_and(|it| self.equals(key, it)))
+        (!self.looks_at_key() || record.key.is_some_and(|key| self.matches_key(key)))
             && self.matches_headers(record)
             && self.grep.as_ref().is_none_or(|pattern| pattern.is_match(record.value))
             && !self.excludes(record.value)
+    }
+
+    /// Whether there is a condition on the key.
+    #[inline]
+    pub(crate) const fn looks_at_key(&self) -> bool {
+        self.key.is_some() || self.key_grep.is_some()
+    }
+
+    #[inline]
+    pub(crate) fn matches_key(&self, key: &[u8]) -> bool {
+        self.key.as_deref().is_some_and(|wanted| self.equals(wanted, key))
+            || self.json_key.as_ref().is_some_and(|wanted| wanted.matches(key))
+            || self.key_grep.as_ref().is_some_and(|pattern| pattern.is_match(key))
     }
 
     /// Whether a stored key or value of a header is the wanted one.
@@ -160,7 +178,7 @@ impl RecordFilter {
 
     /// `None` without a condition.
     pub(crate) fn if_any(self) -> Option<RecordFilter> {
-        (self.key.is_some() || !self.headers.is_empty() || self.has_pattern()).then_some(self)
+        (self.looks_at_key() || !self.headers.is_empty() || self.has_pattern()).then_some(self)
     }
 
     /// Limits the conditions on headers, since each costs a pass over the headers of every record.

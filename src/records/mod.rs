@@ -5,6 +5,8 @@
 pub(crate) mod filter;
 #[cfg(feature = "directory")]
 mod json_escapes;
+#[cfg(feature = "directory")]
+pub(crate) mod json_key;
 mod new_record;
 #[cfg(feature = "directory")]
 pub(crate) mod partitioner;

@@ -44,7 +44,11 @@ impl<'a> DecodedRecord<'a> {
     pub(crate) fn matches(&self, filter: &RecordFilter) -> bool {
         let key = match filter.key.as_deref() {
             Some(wanted) if self.decoded.has_key(wanted) => Some(wanted),
-            _ => self.stored.key,
+            // A pattern for the key sees only what is shown.
+            None => self.shown().key,
+            Some(_) => {
+                self.decoded.key.json().filter(|json| filter.matches_key(json)).or(self.stored.key)
+            }
         };
         let matches = |value| filter.matches(&RecordRef { key, value, ..self.stored });
         let forms = [Some(self.shown().value), self.decoded.value.json_with_defaults()];
@@ -54,7 +58,7 @@ impl<'a> DecodedRecord<'a> {
 
     /// Whether a filter sees bytes where it should have seen JSON, so that it may miss this record.
     pub(crate) fn is_undecoded_for(&self, filter: &RecordFilter) -> bool {
-        let lacks_key = filter.key.is_some() && self.decoded.key.error().is_some();
+        let lacks_key = filter.looks_at_key() && self.decoded.key.error().is_some();
         let lacks_value = filter.has_pattern() && self.decoded.value.error().is_some();
         (lacks_key || lacks_value) && filter.matches_headers(&self.stored)
     }

@@ -30,8 +30,10 @@ impl FilterBudget {
 
 fn memory_bytes(filter: &RecordFilter) -> usize {
     let headers = filter.headers.iter().map(|header| header.name.len() + header.value.len());
-    let patterns = filter.grep.iter().chain(&filter.inverted_grep);
-    filter.key.as_ref().map_or(0, Vec::len)
+    let patterns = filter.grep.iter().chain(&filter.inverted_grep).chain(&filter.key_grep);
+    // Parsed JSON takes up to 16 times its text, as in a list of digits.
+    let key_factor = if filter.json_key.is_some() { 18 } else { 1 };
+    key_factor * filter.key.as_ref().map_or(0, Vec::len)
         + headers.sum::<usize>()
         + patterns.map(|pattern| pattern.compiled_bytes).sum::<usize>()
 }

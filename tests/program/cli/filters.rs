@@ -383,6 +383,50 @@ fn http_locates_a_match_and_finds_a_long_by_its_digits() {
 }
 
 #[test]
+fn over_http_a_key_is_found_by_its_json_or_by_a_part() {
+    let place = Place::new();
+    let schema = r#""schema":{"fields":[{"type":"int32","field":"id"}],"version":7}"#;
+    let keys: [&str; 6] = [
+        &format!(r#"{{{schema},"payload":{{"id":1001,"shop":"a b"}}}}"#),
+        &format!(r#"{{{schema},"payload":{{"id":10012}}}}"#),
+        r#"{"schema":null,"payload":"ann"}"#,
+        r#"{ "shop": "a b", "id": 1001 }"#,
+        "1001",
+        r#"{"id":1001"#,
+    ];
+    let lines = String::from_iter(keys.map(|key| format!("{key}|value\n")));
+    place.run_with("append -K |", format!("{lines}keyless\n").as_bytes()).success();
+    let serving = place.serve();
+
+    let offsets = |name: &str, text: &str, more: &str| {
+        let text = String::from_iter(text.bytes().map(|byte| format!("%{byte:02x}")));
+        let page =
+            call(serving.http, &format!("GET /v1/records?{name}={text}{more}"), &[], "", 200);
+        let records = page["records"].as_array().expect("records").iter();
+        Vec::from_iter(records.filter_map(|record| record["offset"].as_u64()))
+    };
+    for (key, expected) in [
+        ("1001", &[0, 3, 4][..]),
+        (r#"{"id": 1001, "shop": "a b"}"#, &[0, 3]),
+        (r#""id": 10012,"#, &[1]),
+        ("a b", &[0, 3]),
+        ("ann", &[2]),
+        (r#""ann""#, &[2]),
+        (&keys[1].replace(':', ": "), &[1]),
+        // Neither the schema nor a part of a member counts.
+        ("7", &[]),
+        ("100", &[]),
+        ("{}", &[]),
+    ] {
+        assert_eq!(offsets("key", key, "&match_json=true"), expected, "{key}");
+    }
+    assert_eq!(offsets("key", "1001", ""), [4]);
+    assert_eq!(offsets("key_grep", "012|^100|ann", ""), [1, 2, 4]);
+    assert_eq!(offsets("key_grep", "", ""), [0, 1, 2, 3, 4, 5]);
+    call(serving.http, "GET /v1/records?key=a&key_grep=a", &[], "", 400);
+}
+
+#[test]
 fn a_character_also_matches_its_escape_in_json() {
     let place = Place::new();
     let values = [

@@ -1,11 +1,12 @@
 """Avro records in the console: shown and searched as JSON, and sent and saved as their bytes."""
 
 import json
+import urllib.request
 from pathlib import Path
 
 from browser import CONSOLE, PHONE, binary, create_topic, exported, look, opened, press, produce, search, values, visit
 from playwright.sync_api import expect
-from programs import server
+from programs import HTTP, run, server
 
 MARKUP = "<img src=x onerror=alert(1)>"
 SUBJECT = "<script>alert(2)</script>"
@@ -54,6 +55,9 @@ def check_records_with_a_schema_are_shown_and_searched_as_json() -> None:
             look(page, "decoded")
             search(page, key='"<i>k</i>"')
             expect(values(page)).to_have_text([LARGEST])
+            page.get_by_label("Contains", exact=True).check()
+            search(page, key="der-7")
+            expect(values(page)).to_have_text([ORDER_4711])
             search(page, value='"id": 4711')
             expect(values(page)).to_have_text([ORDER_4711])
             expect(page.locator("mark")).to_have_text('"id":4711')
@@ -133,3 +137,61 @@ def check_text_is_stored_among_records_with_a_schema_only_after_a_warning() -> N
             page.route("**/v1/topics/copy", lambda route: route.abort())
             page.locator("dialog [name=topic]").select_option("copy")
             expect(page.get_by_role("dialog")).to_contain_text("couldn't be checked")
+
+
+def check_a_record_leads_to_its_schema_without_a_registry() -> None:
+    with server():
+        fill()
+        with visit(f"{CONSOLE}#/topics/orders", viewport={"width": 1200, "height": 1100}) as page:
+            details = opened(page, 0)
+            press(page, "Show schema")
+            expect(details.locator(".schema pre")).to_have_text(['"string"'])
+            press(page, "Show schema")
+            expect(details.locator(".schema pre")).to_have_count(2)
+            assert json.loads(details.locator(".schema pre").first.inner_text()) == ORDER
+            expect(page.locator(".record :is(img, b, i, script)")).to_have_count(0)
+            look(page, "schema")
+
+
+def check_a_schema_needs_the_permissions_that_the_registry_demands() -> None:
+    money = f'syntax = "proto3";\n// {MARKUP}\nmessage Money {{ int32 cents = 1; }}\n'
+    order = 'syntax = "proto3";\nimport "shop/money.proto";\nmessage Order { Money price = 1; }\n'
+    reference = {"name": "shop/money.proto", "subject": "shop/money.proto", "version": 1}
+    with server("--registry"):
+        for subject, text, references in ("shop%2Fmoney.proto", money, []), ("orders-value", order, [reference]):
+            body = json.dumps({"schemaType": "PROTOBUF", "schema": text, "references": references}).encode()
+            url = f"http://{HTTP}/subjects/{subject}/versions"
+            with urllib.request.urlopen(urllib.request.Request(url, body, {"Content-Type": "application/json"})) as it:
+                schema_id = json.load(it)["id"]
+        for topic in "orders", "other":
+            create_topic(topic, 1)
+            produce(topic, 0, [{"key": binary(b"\0" + schema_id.to_bytes(4) + b"\0"), "text": "plain"}])
+
+    Path("policy.csv").write_text(
+        "p, ann, orders, consume\np, bob, other, consume\np, eve, orders, consume\np, eve, _schemas, consume\n"
+    )
+    run("openssl genpkey -algorithm ed25519 -out token.key; openssl pkey -in token.key -pubout -out token.pub")
+    for flags, user, topic, outcome in (
+        ("--registry", "ann", "orders", "shown"),
+        ("--registry", "bob", "other", "not decoded"),
+        ("", "ann", "orders", "denied"),
+        ("", "eve", "orders", "shown"),
+    ):
+        acl = "--token-key token.pub --acl-policy-file policy.csv"
+        with server(f"{acl} {flags}"), visit(f"{CONSOLE}#/topics/{topic}") as page:
+            page.get_by_label("Token").fill(run(f"proglog token issue --sub {user} --ttl 10m --key token.key"))
+            press(page, "Sign in")
+            details = opened(page, 0)
+            if outcome == "not decoded":
+                expect(details).to_contain_text("Not decoded")
+                expect(page.get_by_role("button", name="Show schema")).to_have_count(0)
+                continue
+            press(page, "Show schema")
+            if outcome == "denied":
+                expect(page.get_by_role("alert")).to_contain_text("consume on _schemas")
+                continue
+            expect(details).to_contain_text("References shop/money.proto, version 1")
+            press(page, "Show schema")
+            expect(details.locator(".schema pre")).to_contain_text(["message Order", "message Money"])
+            expect(page.locator(".record img")).to_have_count(0)
+            look(page, f"schema-{user}")

@@ -270,3 +270,33 @@ def check_an_option_without_effect_is_named() -> None:
                 page.get_by_label(option).uncheck()
             page.goto(f"{CONSOLE}#/logs/@default?live=true&offset=1h")
             expect(page.get_by_role("note")).to_contain_text("The starting point has no effect")
+
+
+def check_a_json_key_is_shown_and_found_by_its_payload() -> None:
+    schema = {"type": "struct", "fields": [{"type": "int64", "optional": False, "field": "id"}], "name": "shop.Key"}
+    keys = [json.dumps({"schema": schema, "payload": {"id": it}}, separators=(",", ":")) for it in (1001, 2**63 - 1)]
+    with server():
+        append("@default", *({"key": key, "text": "row"} for key in [*keys, "Order-1001-<b>", "x" * 5000 + "end"]))
+        for name, options in ("keys", {}), ("keys-phone", PHONE):
+            with visit(f"{CONSOLE}#/logs/@default?offset=start", **options) as page:
+                shown = ['{"id":1001}', f'{{"id":{2**63 - 1}}}', "Order-1001-<b>"]
+                expect(offsets(page)).to_have_count(4)
+                assert page.locator(".key").all_inner_texts()[:3] == shown
+                whole = opened(page, 1).locator("pre").last.inner_text()
+                assert f'\n    "id": {2**63 - 1}\n' in whole, whole
+                look(page, name)
+                opened(page, 3).get_by_role("button", name="Show all").click()
+                expect(page.locator("pre.whole")).to_contain_text("xend")
+
+                for typed, found in (shown[0], "0"), (whole, "1"), ("1001", "0"), ('"id": 1001', "0"), (keys[1], "1"):
+                    search_anew(page, key=typed.replace("\n", " "))
+                    expect(offsets(page)).to_have_text([found])
+                search_anew(page, key="100")
+                expect(page.get_by_text("finds a part of a key")).to_be_visible()
+                page.get_by_label("Contains", exact=True).check()
+                search_anew(page, key="100")
+                expect(offsets(page)).to_have_text(["2", "0"])
+                page.get_by_label("Ignore case").check()
+                search_anew(page, key="order-")
+                expect(offsets(page)).to_have_text(["2"])
+                expect(page.locator(".record b")).to_have_count(0)

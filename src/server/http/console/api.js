@@ -170,7 +170,9 @@ export async function request(path, { method = "GET", query = {}, body, more, si
   // A complete body is delivered even after an abort, and its error would replace the next view.
   signal?.throwIfAborted();
   if (response.ok) return content;
-  const error = new ApiError(response.status, content?.detail ? content : { detail: `HTTP status ${response.status}` });
+  // The schema registry's errors have only a message.
+  const other = { detail: content?.message ?? `HTTP status ${response.status}` };
+  const error = new ApiError(response.status, content?.detail ? content : other);
   if (error.status === 401) dispatchEvent(new Event("unauthenticated"));
   throw error;
 }

@@ -2,12 +2,14 @@
 
 import { ApiError, errorView, logPath, request } from "./api.js";
 import { deleteKey, sendAgain, writableTopics } from "./append.js";
-import { isBinary, keyBytes, written, writtenName } from "./bytes.js";
+import { isBinary, written, writtenName } from "./bytes.js";
 import { DECODE, hiddenKey, schemaText, shownRecord, typeText } from "./decoded.js";
 import { button, element, muted, row } from "./dom.js";
 import { count, time, visible } from "./format.js";
+import { keyView } from "./key.js";
 import { valueLine } from "./line.js";
 import { chip, chipWithNumber } from "./parts.js";
+import { schemaButton } from "./schema_text.js";
 import { copyJsonButton, valueButtons, valueView } from "./value.js";
 
 /** @typedef {import("./api.js").LogRecord} LogRecord */
@@ -65,12 +67,16 @@ function headerView(header) {
   return element("details", { class: "folded" }, summary, ...(isText ? valueView(header) : [chip(header, name)]));
 }
 
+/**
+ * @param {import("./api.js").Schema | undefined} schema
+ * @param {string | undefined} error
+ */
+const schemaView = (schema, error) => [visible(schemaText(schema, error) ?? ""), schema && schemaButton(schema)];
+
 /** @param {LogRecord} record */
 function fieldsOf(record) {
   const { timestamp, created_ms = NO_TIMESTAMP, key, headers = [], decoded = {} } = shownRecord(record);
   const storedKey = hiddenKey(record);
-  const keySchema = schemaText(decoded.key_schema, decoded.key_error);
-  const valueSchema = schemaText(decoded.value_schema, decoded.value_error);
   const chips = headers.slice(0, MAX_HEADERS).map(headerView);
   const more = headers.length > MAX_HEADERS && muted(`and ${count(headers.length - MAX_HEADERS)} more`);
   /** @type {[title: string, content: import("./dom.js").Child[], style?: string][]} */
@@ -80,12 +86,12 @@ function fieldsOf(record) {
     ["Value", valueView(shownRecord(record))],
     ["Value's type", [visible(typeText(decoded.value_type, decoded.value_branches))], "schema"],
     ["Warning about the value", [visible(decoded.value_warning ?? "")], "schema"],
-    ["Value's schema", [valueSchema && visible(valueSchema)], "schema"],
+    ["Value's schema", schemaView(decoded.value_schema, decoded.value_error), "schema"],
     ["Value's bytes", [decoded.value !== undefined && bytesButton(record)]],
-    ["Key", [key !== undefined && chipWithNumber(keyBytes(key))]],
+    ["Key", key === undefined ? [] : keyView(key)],
     ["Key's type", [visible(typeText(decoded.key_type, decoded.key_branches))], "schema"],
     ["Warning about the key", [visible(decoded.key_warning ?? "")], "schema"],
-    ["Key's schema", [keySchema && visible(keySchema)], "schema"],
+    ["Key's schema", schemaView(decoded.key_schema, decoded.key_error), "schema"],
     ["Key's bytes", [storedKey && chipWithNumber(storedKey)]],
     ["Headers", [chips.length > 0 && row(...chips, more)]],
   ];

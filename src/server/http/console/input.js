@@ -77,7 +77,7 @@ export function withZone(typed) {
  * The parameters of a read for those of a view; `undefined` without a condition.
  * @param {import("./links.js").Parameters} parameters
  */
-export function filterOf({ text, grep, invert, ignore_case, key, header }) {
+export function filterOf({ text, grep, invert, ignore_case, key, key_part, header }) {
   if (!(text || grep || key || header)) return undefined;
   if ([key, header].some((typed) => typed?.length > MAX_CHIP_CHARACTERS))
     throw badInput("the key or header is too long to search for");
@@ -85,7 +85,9 @@ export function filterOf({ text, grep, invert, ignore_case, key, header }) {
   return {
     grep: grep ? flags + grep : text && patternOf(text, flags),
     invert_match: Boolean(invert && (text || grep)),
-    key: key && rawOf(bytesOf(key)),
+    key: key && !key_part && rawOf(bytesOf(key)),
+    key_grep: key && key_part && patternOf(key, flags),
+    match_json: Boolean(key && !key_part),
     header: header && headerFilter(header),
     match_longs: Boolean(key || header),
   };
@@ -95,14 +97,16 @@ export function filterOf({ text, grep, invert, ignore_case, key, header }) {
  * Says which options of a search have no effect, or less than people may expect.
  * @param {import("./links.js").Parameters} parameters
  */
-export function unusedOptions({ text, grep, regex, invert, ignore_case, key, header, offset, live }) {
-  const options = [ignore_case && "“Ignore case”", (grep || regex) && "“Regex”", invert && "“Invert”"];
+export function unusedOptions({ text, grep, regex, invert, ignore_case, key, key_part, header, offset, live }) {
+  const isKeyPart = key && key_part;
+  const options = [ignore_case && !isKeyPart && "“Ignore case”", (grep || regex) && "“Regex”", invert && "“Invert”"];
   const chosen = options.flatMap((option) => option || []);
   const subject = `${new Intl.ListFormat("en").format(chosen)} ${chosen.length > 1 ? "apply" : "applies"}`;
   const notes = [];
   if (chosen.length && !text && !grep) notes.push(`${subject} only to “Value contains”, which is empty.`);
   else if (chosen.length && (key || header)) notes.push(`${subject} only to “Value contains”.`);
-  if (chosen.length && (key || header)) notes.push("A key or a header has to match exactly.");
+  if (chosen.length && (key || header) && !isKeyPart)
+    notes.push("A key or a header has to match exactly, except for the members of a JSON key.");
   if (live && offset) notes.push("The starting point has no effect, since a live tail begins with the newest records.");
   return notes.join(" ");
 }

@@ -14,9 +14,18 @@ const LINE_BYTES = LINE_CHARACTERS / 3;
 /** How much of a value is looked at for its line. Base64 can be cut only at a multiple of four. */
 const START_CHARACTERS = 4096;
 
-/** Kafka Connect's JSON, which Debezium writes, begins each value with the same long schema. */
-const CONNECT_SCHEMA = /^\{\s*"schema"\s*:\s*\{/;
+/** Kafka Connect's JSON, which Debezium writes, begins each key and value with the same long schema. */
+const CONNECT_SCHEMA = /^\{\s*"schema"\s*:\s*(\{|null)/;
 const CONNECT_PAYLOAD = /"payload"\s*:/;
+
+/**
+ * Kafka Connect's JSON from the name of its payload on; `undefined` for any other text.
+ * @param {string} text
+ */
+export function connectPayload(text) {
+  const at = CONNECT_SCHEMA.test(text) ? text.search(CONNECT_PAYLOAD) : -1;
+  return at < 0 ? undefined : text.slice(at);
+}
 
 /** @param {string} text */
 const flat = (text) => text.replace(/[ \t\r\n]+/g, " ");
@@ -49,9 +58,9 @@ export function valueLine(record) {
     const start = rawOf({ text: text?.slice(0, START_CHARACTERS), value: value?.slice(0, START_CHARACTERS) });
     return element("span", {}, muted(HEX_PREFIX), hex(start.subarray(0, LINE_BYTES), " "));
   }
-  const payloadAt = text && CONNECT_SCHEMA.test(text) ? text.search(CONNECT_PAYLOAD) : -1;
-  if (payloadAt < 0) return startOf(text?.slice(0, START_CHARACTERS) ?? "");
-  return element("span", {}, muted("{…"), startOf(text?.slice(payloadAt, payloadAt + START_CHARACTERS) ?? ""));
+  const payload = connectPayload(text ?? "");
+  if (!payload) return startOf(text?.slice(0, START_CHARACTERS) ?? "");
+  return element("span", {}, muted("{…"), startOf(payload.slice(0, START_CHARACTERS)));
 }
 
 /**

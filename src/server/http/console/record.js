@@ -2,14 +2,13 @@
 // record again.
 
 import { errorView } from "./api.js";
-import { keyBytes } from "./bytes.js";
 import { shortTypes, shownRecord } from "./decoded.js";
 import { detailsView } from "./details.js";
 import { element, muted } from "./dom.js";
 import { counted, time, visible } from "./format.js";
+import { keyLine } from "./key.js";
 import { valueLine } from "./line.js";
 import { logLink, titleOf } from "./links.js";
-import { chipWithNumber } from "./parts.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
 
@@ -62,7 +61,7 @@ export function recordItem(log, record) {
     element("span", { class: "partition" }, `${log.partition ?? 0}`),
     element("a", { href: logLink(log.name, { offset }) }, `${offset}`),
     element("time", { datetime: timestamp }, timestamp && time(timestamp)),
-    element("span", { class: "key" }, key !== undefined && chipWithNumber(keyBytes(key))),
+    element("span", { class: "key" }, key !== undefined && keyLine(key)),
     element("span", { class: "value" }, mark, types !== "" && muted(`${types} `), valueLine(shown)),
   );
   item.addEventListener("click", toggler(item, opener, { log, offset, tag }));

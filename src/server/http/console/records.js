@@ -179,8 +179,10 @@ export class RecordsView {
    * @param {Partition[]} partitions
    */
   #nothing(partitions) {
-    const digits = this.#parameters.key?.match(/^(?:0x)?((?:[0-9a-f]{2} ?){2,})$/i)?.[1];
-    if (digits) return `No record matches. If the key is binary, write it as ${HEX_PREFIX}${digits}.`;
+    const { key, key_part } = this.#parameters;
+    const digits = key?.match(/^(?:0x)?((?:[0-9a-f]{2} ?){2,})$/i)?.[1];
+    const binary = digits ? ` If the key is binary, write it as ${HEX_PREFIX}${digits}.` : "";
+    if (key) return `No record matches.${key_part ? "" : " “Contains” finds a part of a key."}${binary}`;
     if (this.#filter) return "No record matches.";
     if (nOffsetsOf(partitions) || heldBackView(partitions)) return "There is no record here.";
     return partitions.some((each) => each.next_offset) ? "No records are left." : "No records yet.";

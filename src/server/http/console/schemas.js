@@ -8,7 +8,7 @@ import { visible } from "./format.js";
 /** @typedef {import("./api.js").ListedLog} ListedLog */
 /** @typedef {import("./api.js").LogRecord} LogRecord */
 
-const SCHEMAS_TOPIC = "_schemas";
+export const SCHEMAS_TOPIC = "_schemas";
 
 /** The size of the sample: the partitions, and the newest offsets of each. */
 const MAX_PARTITIONS = 4;
@@ -76,7 +76,7 @@ async function evidenceOf(topic) {
  * Lists a log only if the user may read it, so that the server logs no denial.
  * @param {string} name
  */
-async function readableLogs(name) {
+export async function readableLogs(name) {
   /** @type {{logs: ListedLog[]}} */
   const { logs } = await request("v1/logs", { query: { contains: name } });
   return logs.filter((log) => log.name === name && log.permissions.includes("consume"));

@@ -9,7 +9,7 @@ import { go } from "./links.js";
  * @param {import("./links.js").Parameters} parameters
  */
 export function searchForm({ partitions, link }, parameters) {
-  const { text, grep, regex, invert, ignore_case, key, header, partition, offset, live } = parameters;
+  const { text, grep, regex, invert, ignore_case, key, key_part, header, partition, offset, live } = parameters;
   const apply = (/** @type {import("./api.js").Query} */ more) => {
     const { value, regex, offset, ...others } = valuesOf(form);
     const pattern = value ? { [regex ? "grep" : "text"]: value } : { regex };
@@ -36,7 +36,16 @@ export function searchForm({ partitions, link }, parameters) {
         checkbox("Invert", { name: "invert", value: "true", checked: Boolean(invert) }),
       ),
     ),
-    field("Key", { id: "key", name: "key", value: key, placeholder: "text or hex:2a" }),
+    element(
+      "div",
+      { class: "with-option short" },
+      field("Key", { id: "key", name: "key", value: key, placeholder: "text or hex:2a" }),
+      element(
+        "div",
+        { class: "options" },
+        checkbox("Contains", { name: "key_part", value: "true", checked: Boolean(key_part) }),
+      ),
+    ),
     field("Header", { id: "header", name: "header", value: header, placeholder: "NAME=VALUE" }),
     partitions.length > 1 &&
       choice("Partition", { id: "partition", name: "partition", change }, [["", "All"], ...numbers], partition),

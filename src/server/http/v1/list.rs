@@ -56,6 +56,8 @@ use crate::service::{LogHandle, ServiceError};
         ("invert_match" = Option<bool>, Query, description = "With `grep`: only records whose value has no match; `key` and `header` aren't inverted"),
         ("locate_match" = Option<bool>, Query, description = "With `grep`: give each record the field `match`, which says where the pattern has matched"),
         ("match_longs" = Option<bool>, Query, description = "A `key` or a header's value that is a decimal number also matches the eight bytes of Java's Long"),
+        ("match_json" = Option<bool>, Query, description = "A `key` also matches a JSON key that equals it apart from spaces and order, has its members, or has it as a member's value; of Kafka Connect's JSON, the payload counts"),
+        ("key_grep" = Option<String>, Query, description = "In place of `key`: only records whose key has a match of this regular expression; at most 1,024 bytes"),
         ("decode" = Option<String>, Query, description = "true adds `decoded` to records of Avro, Protobuf and JSON Schema, which `key` and `grep` then match; text does the same, with the JSON as a string"),
         ("print_defaults" = Option<bool>, Query, description = "Decode, and include Protobuf's fields that have their default"),
         ("debezium_types" = Option<bool>, Query, description = "Decode, and write Debezium's dates, times and decimals as text"),

@@ -15,6 +15,7 @@ use super::offset_lookup;
 use super::range_reader::ReadLimits;
 use super::tag::Tag;
 use crate::records::filter::{RecordFilter, parse_header, parse_pattern};
+use crate::records::json_key::JsonKey;
 use crate::service::{Decoder, LogHandle, Offset, SEARCH_STEP_BYTES, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{now_us, parse_duration};
@@ -34,6 +35,8 @@ const KNOWN: &[&str] = &[
     "invert_match",
     "locate_match",
     "match_longs",
+    "match_json",
+    "key_grep",
     "decode",
     "print_defaults",
     "debezium_types",
@@ -194,7 +197,16 @@ pub(super) fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError
         inverted_grep: None,
         matches_longs: query.get("match_longs", truth)?.unwrap_or(false),
         locates_match: query.get("locate_match", truth)?.unwrap_or(false),
+        json_key: None,
+        key_grep: query.get("key_grep", parse_pattern)?,
     };
+    if query.get("match_json", truth)?.unwrap_or(false) {
+        filter.json_key = filter.key.as_deref().and_then(JsonKey::new);
+    }
+    if filter.key.is_some() && filter.key_grep.is_some() {
+        let reason = "can't be used with the parameter `key`".to_owned();
+        return Err(RequestError::BadParameter { name: "key_grep", reason });
+    }
     if query.get("invert_match", truth)?.unwrap_or(false) {
         let Some(pattern) = filter.grep.take() else {
             let reason = "needs the parameter `grep`".to_owned();
