@@ -212,6 +212,11 @@ impl TopicProducer {
         &self.partitions[partition as usize]
     }
 
+    /// The partitions as they were last described.
+    pub(crate) fn logs(&self) -> impl Iterator<Item = &LogSummary> {
+        self.partitions.iter().map(|(_, log)| log)
+    }
+
     /// Shows the topic's newest keys to a check. Fails only if this client may not read them. A partition that can't be
     /// read for another reason is left out, since that is no reason to reject appends.
     pub(crate) async fn read_newest_keys(

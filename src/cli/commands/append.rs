@@ -13,6 +13,8 @@ mod pipeline;
 mod placement;
 mod record_fault;
 #[cfg(feature = "program")]
+mod schema_check;
+#[cfg(feature = "program")]
 mod server;
 mod sink;
 mod tally;

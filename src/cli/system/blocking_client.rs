@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::runtime::{Builder, Runtime};
@@ -15,8 +16,9 @@ use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, resolve};
 
 /// A client and the runtime that its calls run on.
+#[derive(Clone)]
 pub(crate) struct BlockingClient {
-    runtime: Runtime,
+    runtime: Arc<Runtime>,
     pub(crate) client: Client,
     /// Interrupts [`BlockingClient::call`].
     pub(crate) stop: Stop,
@@ -28,7 +30,7 @@ impl BlockingClient {
         let runtime = runtime()?;
         let client = runtime.block_on(async { Client::lazy(address, config) });
         let client = client.map_err(|error| Failure::from(&error))?;
-        Ok(BlockingClient { runtime, client, stop: Stop::default() })
+        Ok(BlockingClient { runtime: Arc::new(runtime), client, stop: Stop::default() })
     }
 
     /// Connects, and requests the state of the log and its offsets at `times`. The inner result is the server's

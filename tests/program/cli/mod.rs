@@ -27,6 +27,7 @@
 //! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
 //! - `decoding` and `decoding_routes`: `read --decode` and HTTP's `decode`, with schemas from a topic, a registry or a file
+//! - `text_among_schemas`: the warning of `append`
 //! - `decoding_doubts`: bytes that can be read in two ways
 //! - `decoding_files`: the choices among the files of `--schema`, and what those files may have
 //! - `pack` and `pack_kills`: packing by the command and by a server, and kills amid it
@@ -79,6 +80,7 @@ mod signals;
 mod streams;
 pub(crate) mod support;
 mod terminal;
+mod text_among_schemas;
 mod token;
 mod top;
 mod topic_appends;

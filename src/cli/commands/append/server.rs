@@ -7,13 +7,15 @@ use super::args::AppendArgs;
 use super::inputs::Input;
 use super::pipeline::{AppendOutcome, Target, append_all};
 use super::placement::Placement;
+use super::schema_check::SchemaCheck;
 use super::sink::{Part, Sink, Stored, TopicSink};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure;
 use crate::cli::system::blocking_client::BlockingClient;
+use crate::cli::target;
 use crate::client::{FullStatus, TopicProducer, TopicProducerConfig};
-use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, Offset, TimeRules};
+use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, LogSummary, Offset, TimeRules};
 use crate::records::partitioner::KeyCheck;
 use crate::service::Batch;
 
@@ -68,7 +70,15 @@ pub(super) fn append(
         target.next_offset = Some(status.append_offset);
     }
 
-    append_all(args, inputs, target, context, out)
+    // A client that may not read isn't checked, so that the server logs no further denial.
+    let logs = match &topic {
+        _ if status.is_none() || context.quiet => Vec::new(),
+        Some(topic) => topic.partitions(),
+        None => Vec::from_iter(server.call(server.client.describe_log(&name)).ok()),
+    };
+    let reader = target::Target::Server(server.clone());
+    let checked = SchemaCheck::new(target.sink, &reader, &logs, context);
+    append_all(args, inputs, Target { sink: &checked, ..target }, context, out)
 }
 
 /// Fails before any input is read if the server would reject every record.
@@ -129,6 +139,10 @@ impl<'a> ServerTopic<'a> {
         let producer =
             server.call(server.client.topic_producer(topic, TopicProducerConfig::default()))?;
         Ok(ServerTopic { server, producer: RefCell::new(producer) })
+    }
+
+    fn partitions(&self) -> Vec<LogSummary> {
+        self.producer.borrow().logs().cloned().collect()
     }
 }
 
