@@ -166,7 +166,7 @@ impl Session<'_> {
         }
         let unfinished = self.own(self.backup.unfinished_topics())?;
         if let Some(topics) = named("topic", &unfinished) {
-            let name = if let [only] = &unfinished[..] { only.to_string() } else { "NAME".into() };
+            let name = if let [only] = &unfinished[..] { only.clone() } else { "NAME".into() };
             let dir = quoted(self.path.as_os_str());
             tracing::warn!(
                 "{topics}: the copy is unfinished, so the backup can't be restored whole or served. Drop it with \

@@ -256,7 +256,6 @@ impl Command {
                 | Command::Read(_)
                 | Command::DumpIndex(_)
                 | Command::Info(_)
-                | Command::Watch(_)
                 | Command::Truncate(_)
                 | Command::Cursors(_)
         )
@@ -277,16 +276,10 @@ impl Command {
     }
 
     /// The value of `--topic`, for the commands that take either that or `--log`.
-    pub(crate) const fn topic_mut(&mut self) -> Option<&mut Option<LogName>> {
+    pub(crate) fn topic_mut(&mut self) -> Option<&mut Option<LogName>> {
         match self {
             Command::Append(args) => Some(&mut args.topic),
-            Command::Read(args) => Some(&mut args.topic),
-            Command::Truncate(args) => Some(&mut args.topic),
-            Command::Info(args) => Some(&mut args.topic),
-            Command::Verify(args) => Some(&mut args.topic),
-            Command::Repair(args) => Some(&mut args.topic),
-            Command::DumpIndex(args) => Some(&mut args.topic),
-            _ => None,
+            other => other.partition_mut().map(|(topic, _)| topic),
         }
     }
 
@@ -302,6 +295,7 @@ impl Command {
             Command::Verify(args) => Some((&mut args.topic, &mut args.partition)),
             Command::Repair(args) => Some((&mut args.topic, &mut args.partition)),
             Command::DumpIndex(args) => Some((&mut args.topic, &mut args.partition)),
+            Command::Watch(command) => Some(command.partition_mut()),
             _ => None,
         }
     }
@@ -313,7 +307,9 @@ impl Command {
             Command::Truncate(_) => Some("all partitions are truncated"),
             Command::Verify(_) => Some("all partitions are checked"),
             Command::Repair(_) => Some("all partitions are repaired"),
-            Command::Info(_) | Command::DumpIndex(_) => Some("all partitions are shown"),
+            Command::Info(_) | Command::DumpIndex(_) | Command::Watch(_) => {
+                Some("all partitions are shown")
+            }
             _ => None,
         }
     }
@@ -398,7 +394,7 @@ mod tests {
                 // `PROGLOG_TOPIC` is for `read`: it mustn't redirect the scripts that change or check a log. The other
                 // flags describe one input.
                 let is_of_one_run =
-                    ["append", "truncate", "info", "verify", "repair", "dump-index"]
+                    ["append", "truncate", "info", "verify", "repair", "dump-index", "top"]
                         .contains(&command.get_name())
                         && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
                             .contains(&long);

@@ -15,11 +15,13 @@ use super::commands::token::{self, TokenArgs};
 use super::commands::top::{self, TopArgs};
 use super::commands::users::{self, UsersArgs};
 use super::parsing::log_target::LogTarget;
+use super::parsing::partition_args::PartitionArgs;
 use super::parsing::settings::{ConfigFile, Settings};
 use super::parsing::typed_flags::TypedFlags;
 use super::reporting::context::Context;
 use super::reporting::exit::Exit;
 use super::reporting::streams::IgnoringClosedPipe;
+use crate::log::LogName;
 
 /// The subcommand that the manual page lists among those that read.
 #[derive(Subcommand, Debug)]
@@ -45,6 +47,11 @@ impl WatchCommand {
     pub(crate) fn choose(&mut self, target: LogTarget) {
         let WatchCommand::Top(args) = self;
         args.choose(target);
+    }
+
+    pub(crate) const fn partition_mut(&mut self) -> (&mut Option<LogName>, &mut PartitionArgs) {
+        let WatchCommand::Top(args) = self;
+        (&mut args.topic, &mut args.partition)
     }
 
     pub(crate) const fn uses_segments(&self) -> bool {

@@ -1,4 +1,4 @@
-//! `proglog top`: watches a server, or a log in a directory. On a terminal it redraws the screen, elsewhere it prints
+//! `proglog top`: watches a server or a directory. On a terminal it redraws the screen, elsewhere it prints
 //! one line per sample.
 
 mod directory;
@@ -7,6 +7,7 @@ mod grpc;
 mod http;
 mod latency;
 mod lines;
+mod logs;
 mod rates;
 mod sample;
 mod sampler;
@@ -25,11 +26,13 @@ use self::sample::STARTING;
 use self::source::{SampleSource, WatchTarget};
 use self::view::View;
 use crate::cli::parsing::log_target::LogTarget;
+use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::parsing::server_args::{AuthArgs, parse_servers};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::system::named_log;
+use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::signals::stop_flag;
+use crate::log::LogName;
 use crate::text::time::parse_duration;
 use crate::text::values::parse_positive;
 
@@ -46,13 +49,16 @@ If a server goes away, that is shown, and it is retried until it is back. Of sev
 needs permission for `metrics`, and for `consume` to show the committed offset and why appends are
 rejected.
 
-With --log it watches one log: for a topic, only partition 0.
+Without --topic or --log, the rates cover all logs, the busiest topics are listed, and the state, the offsets
+and the size are those of the default log. With an ACL, --server counts only the logs that you may see.
+A topic has no offsets; --partition shows those of one partition. Latencies are always the whole server's.
 
 A directory may be in use by a writer. Nothing is written to it, and no lock is held.
 
 Examples:
   proglog top
   proglog top --http localhost:8080
+  proglog top --http localhost:8080 --topic orders
   proglog top --http log.example:8080 --tls-ca ca.pem --token-file token --interval 5s
   proglog top --http localhost:8080 --output json | jq .append_records_per_s
   proglog top --count 2";
@@ -68,6 +74,13 @@ pub(crate) struct TopArgs {
     /// Watch the server at this address over gRPC, which shows offsets, segments and appends
     #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", value_parser = parse_servers)]
     server: Option<String>,
+
+    /// Watch all partitions of this topic
+    #[arg(short, long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    pub(crate) topic: Option<LogName>,
+
+    #[command(flatten)]
+    pub(crate) partition: PartitionArgs,
 
     /// Time between two updates
     #[arg(long, env = "PROGLOG_INTERVAL", value_name = "DURATION", default_value = "1s")]
@@ -120,9 +133,9 @@ impl TopArgs {
 /// Watches until `--count` lines are printed, the reader of standard output is gone, or the user stops it.
 pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let target = args.watch_target(context);
-    let mut source = SampleSource::open(&target, &context.log, &args.auth)?;
+    let mut source = SampleSource::open(&target, context, &args.auth)?;
     let first = source.sample();
-    let mut view = View::new(target, args.interval);
+    let mut view = View::new(target, context.scope.clone(), args.interval);
     // If the first sample fails, that is an error, unless the log is just being opened. Later failures are shown, since
     // the server may come back.
     view.take(match first {
@@ -130,22 +143,17 @@ pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> any
         first => first,
     });
 
-    let others =
-        context.log.is_default().then(|| named_log::mention(source.n_named(context))).flatten();
-    view.subtitle = match (&others, context.log.is_default()) {
-        (Some(others), _) => context.complete(&format!(", beside {others}")),
-        (None, true) => String::new(),
-        (None, false) => format!(", log {}", context.log),
-    };
-
+    let has_named_logs = context.scope == Scope::Unnamed && source.counts.n_logs() > 1;
     let stopping = stop_flag()?;
     let samples = sampler::start(source, args.interval)?;
     let is_dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
     let wants_lines = args.count.is_some() || context.is_json() || is_dumb;
     if wants_lines || !io::stdout().is_terminal() {
-        others
-            .iter()
-            .for_each(|others| context.note(&format!("this is the default log, beside {others}")));
+        if has_named_logs {
+            context.note(
+                "the rates cover all logs, but the offset and the size are the default log's",
+            );
+        }
         lines::run(&mut view, &samples, args.count, &stopping, context.is_json(), out)?;
     } else {
         terminal::run(&mut view, &samples, &stopping)?;

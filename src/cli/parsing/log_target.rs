@@ -85,7 +85,7 @@ pub(crate) fn choose_log_or_topic(
     if is_said("log") == is_said("topic") {
         let purpose = match name {
             "append" => "where to append".to_owned(),
-            "info" | "dump-index" => "what to show".to_owned(),
+            "info" | "dump-index" | "top" => "what to show".to_owned(),
             _ => format!("what to {name}"),
         };
         let message = format!("--log and --topic both say {purpose}");

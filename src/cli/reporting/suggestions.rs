@@ -28,7 +28,7 @@ const TARGET_FLAGS: [(&str, &[&str]); 24] = [
     ("truncate", &[DIR, SERVER, LOG, TOPIC]),
     ("pack", &[DIR, LOG]),
     ("dump-index", &[DIR, LOG, TOPIC]),
-    ("top", &[DIR, SERVER, LOG]),
+    ("top", &[DIR, SERVER, LOG, TOPIC]),
     ("cursors", &[DIR, SERVER, LOG]),
     ("backup", &[DIR, SERVER, LOG]),
     ("logs", &[DIR, SERVER]),

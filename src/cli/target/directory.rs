@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::{log_dir, rescue, unfinished_copy};
+use crate::cli::system::{file_limit, log_dir, rescue, unfinished_copy};
 use crate::locks::Mutex;
 use crate::log::{
     Catalog, CatalogReader, LogConfig, LogEntry, LogError, LogId, LogName, LogReader, LogSet,
@@ -19,7 +19,7 @@ pub(crate) struct Directory {
     locked: OnceLock<LogSet>,
     /// The readers that stay open between calls: up to `max_readers`.
     readers: Mutex<BTreeMap<LogId, Arc<LogReader>>>,
-    pub(super) max_readers: usize,
+    max_readers: usize,
     /// The logs whose deleted records a restore brings back, each with the offset at which they begin.
     pub(super) undeleted: BTreeMap<LogId, Offset>,
     /// Whether the directory is the source of a restore.
@@ -37,6 +37,11 @@ impl Directory {
             undeleted: BTreeMap::new(),
             is_restored: false,
         }
+    }
+
+    /// Keeps the logs open between calls, as far as the limit of open files allows.
+    pub(crate) fn keeping_readers(self) -> Directory {
+        Directory { max_readers: file_limit::readers(file_limit::raise()), ..self }
     }
 
     pub(super) fn to_restore(
@@ -108,7 +113,7 @@ impl Directory {
     }
 
     /// A reader of a log as it is now.
-    pub(super) fn refreshed(&self, log: &LogEntry) -> Result<Arc<LogReader>, LogError> {
+    pub(crate) fn refreshed(&self, log: &LogEntry) -> Result<Arc<LogReader>, LogError> {
         let known = self.readers.lock().get(&log.id).cloned();
         known.map_or_else(|| self.reader(log), |reader| reader.refresh().map(|_| reader))
     }

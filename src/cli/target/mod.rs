@@ -30,7 +30,6 @@ pub(super) use self::truncation::{Removal, RemovedSegments, TruncatePoint, Trunc
 use super::reporting::place::Place;
 #[cfg(feature = "program")]
 use super::system::blocking_client::BlockingClient;
-use super::system::file_limit;
 
 /// A directory or a server, with all its logs.
 pub(crate) enum Target {
@@ -48,13 +47,12 @@ impl Target {
 
     /// The same target, for a command that takes turns between many logs: a directory keeps them open, as far as
     /// the limit of open files allows.
-    pub(crate) fn keeping_readers(mut self) -> Target {
-        match &mut self {
-            Target::Directory(dir) => dir.max_readers = file_limit::readers(file_limit::raise()),
+    pub(crate) fn keeping_readers(self) -> Target {
+        match self {
+            Target::Directory(dir) => Target::Directory(dir.keeping_readers()),
             #[cfg(feature = "program")]
-            Target::Server(_) => {}
+            server @ Target::Server(_) => server,
         }
-        self
     }
 
     /// Lets a command read the records of a directory whose catalog is damaged. It sees no settings or cursors then.

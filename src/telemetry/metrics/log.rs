@@ -17,7 +17,7 @@ pub struct LogMetrics {
     pub(super) append_records: Counter,
     pub(super) append_bytes: Counter,
     /// Shared by all logs, like the histograms.
-    server_append_records: Counter,
+    server: ServerCounters,
     append_duration: Histogram,
     fsync_duration: Histogram,
     batch_records: Histogram,
@@ -30,6 +30,30 @@ pub struct LogMetrics {
     pub(super) corrupt_records: Counter,
     /// `None` unless the log is compressed or compacted.
     pub(super) packing: Arc<Mutex<Option<PackFigures>>>,
+}
+
+/// The counters of all logs together. The series of single logs don't add up to them, since their number is limited.
+#[derive(Clone, Debug)]
+struct ServerCounters {
+    append_records: Counter,
+    append_bytes: Counter,
+    read_records: Counter,
+    read_bytes: Counter,
+}
+
+impl ServerCounters {
+    fn register(registry: &mut Registry) -> ServerCounters {
+        let mut counter = |name: &str, what: &str| {
+            let help = format!("{what}, in all logs together");
+            registered(registry, &format!("proglog_server_{name}"), &help, Counter::default())
+        };
+        ServerCounters {
+            append_records: counter("append_records", "Records acknowledged"),
+            append_bytes: counter("append_bytes", "Bytes of acknowledged records"),
+            read_records: counter("read_records", "Records read"),
+            read_bytes: counter("read_bytes", "Bytes of records read"),
+        }
+    }
 }
 
 /// What the packer has last seen of a log.
@@ -93,12 +117,7 @@ impl LogMetrics {
                 "Records in each group commit, which writes all waiting appends together",
                 Histogram::new(exponential_buckets(1.0, 4.0, 9)),
             ),
-            server_append_records: registered(
-                registry,
-                "proglog_server_append_records",
-                "Records acknowledged, in all logs together",
-                Counter::default(),
-            ),
+            server: ServerCounters::register(registry),
             recovery_duration: registered(
                 registry,
                 "proglog_recovery_duration_seconds",
@@ -142,7 +161,8 @@ impl LogMetrics {
     /// Counts batches that are acknowledged together.
     pub fn appended(&self, appends: &Appends) {
         self.append_records.inc_by(appends.n_records);
-        self.server_append_records.inc_by(appends.n_records);
+        self.server.append_records.inc_by(appends.n_records);
+        self.server.append_bytes.inc_by(appends.n_bytes);
         self.append_bytes.inc_by(appends.n_bytes);
         for took in &appends.took {
             self.append_duration.observe(took.as_secs_f64());
@@ -163,6 +183,8 @@ impl LogMetrics {
     pub fn read(&self, n_records: u64, n_bytes: u64, took: Duration) {
         self.read_records.inc_by(n_records);
         self.read_bytes.inc_by(n_bytes);
+        self.server.read_records.inc_by(n_records);
+        self.server.read_bytes.inc_by(n_bytes);
         self.read_duration.observe(took.as_secs_f64());
     }
 

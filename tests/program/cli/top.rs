@@ -7,6 +7,7 @@ use std::process::{Child, ChildStdout, Command};
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::cli::logs::assert_fails;
 use crate::cli::support::{Place, RunOutput, signal, wait};
 use crate::serving::Serving;
 
@@ -124,6 +125,81 @@ fn a_directory_shows_what_is_appended_and_is_not_locked() {
     let busy = top.until(|line| line["append_records_per_s"].as_f64() > Some(0.0));
     assert_eq!(busy["next_offset"], 3);
     assert!(busy["append_bytes_per_s"].as_f64() > Some(0.0), "{busy}");
+}
+
+/// Appends to a topic until `top` shows a line that fits.
+fn until_busy(top: &mut Top, to: &str, topic: &str, fits: impl Fn(&Value) -> bool) -> Value {
+    let elsewhere = Place::new();
+    top.until(|line| {
+        elsewhere.run_with(&format!("append -t {topic} {to}"), b"a\nb\n").success();
+        fits(line)
+    })
+}
+
+fn is_above_0(line: &Value, field: &str) -> bool {
+    line[field].as_f64() > Some(0.0)
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn the_rates_cover_all_logs_or_one_topic_and_the_offsets_one_log() {
+    let served = Place::new();
+    let elsewhere = Place::new();
+    served.run("topics create orders --partitions 2").success();
+    served.run("topics create idle").success();
+    let serving = served.serve_with("--fsync never");
+    let to = format!("--server {}", serving.grpc);
+    let http = format!("--http {}", serving.http);
+    for source in [&to, &http, &format!("--dir {}", served.log().display())] {
+        let busy = |flags: &str, fits: &dyn Fn(&Value) -> bool| {
+            let mut top = top(&elsewhere, &format!("{source}{flags}"));
+            until_busy(&mut top, &to, "orders -p 1", fits)
+        };
+        let has_rates = |line: &Value| {
+            is_above_0(line, "append_records_per_s")
+                && (*source == to || is_above_0(line, "append_bytes_per_s"))
+        };
+
+        let all = busy("", &|line| has_rates(line) && line["topics"][0].is_object());
+        assert_eq!(
+            (&all["next_offset"], &all["topics"][0]["topic"]),
+            (&0.into(), &"orders".into())
+        );
+        assert!(all["topics"][1].is_null(), "{all}");
+        let topic = busy(" -t orders", &has_rates);
+        assert!(topic["next_offset"].is_null() && topic["segments"] == 2, "{topic}");
+        assert!(is_above_0(&busy(" -t orders -p 1", &has_rates), "next_offset"));
+        for flags in [" -t idle", " -t orders -p 0", " --log @default"] {
+            let idle = busy(flags, &|line| line["append_records_per_s"].is_number());
+            assert_eq!(idle["append_records_per_s"], 0.0, "{source}{flags}");
+        }
+        let missing = elsewhere.run_bare(&format!("top -t nothing {source}"));
+        assert_fails(missing, 5, "there is no topic `nothing`");
+    }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_log_without_metrics_of_its_own_is_counted_and_listed() {
+    let served = Place::new();
+    let elsewhere = Place::new();
+    served.run("topics create a --partitions 1000").success();
+    served.run("topics create z --partitions 2").success();
+    let serving = served.serve_with("--fsync never");
+    let to = format!("--server {}", serving.grpc);
+
+    let mut all = top(&elsewhere, &format!("--http {}", serving.http));
+    until_busy(&mut all, &to, "z", |line| {
+        elsewhere.run(&format!("read -t z {to}")).success();
+        let fields = ["append_records", "append_bytes", "read_records", "read_bytes"];
+        fields.iter().all(|field| is_above_0(line, &format!("{field}_per_s")))
+            && line["topics"][0]["topic"] == "z"
+    });
+    drop(all);
+
+    let mut one = top(&elsewhere, &format!("--http {} -t z", serving.http));
+    let busy = until_busy(&mut one, &to, "z", |line| is_above_0(line, "append_records_per_s"));
+    assert!(busy["read_records_per_s"].is_null(), "that is unknown: {busy}");
 }
 
 #[test]

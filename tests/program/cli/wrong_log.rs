@@ -44,7 +44,7 @@ const COMMANDS: &[(&str, i32, Rule)] = &[
     ("dump-index", 0, Says("the topics clicks, orders have records")),
     ("dump-index --segment 7", 4, LEFT_OUT),
     ("info", 0, Says("4 named logs")),
-    ("top --count 1", 0, Says("beside 4 named logs")),
+    ("top --count 1", 0, Says("the rates cover all logs")),
     ("verify", 3, Judges("5 logs: damaged; see log orders~2")),
     ("verify --all --log clicks", 3, Judges("5 logs: damaged; see log orders~2")),
     ("verify --topic orders", 3, Judges("3 logs: damaged; see log orders~2")),

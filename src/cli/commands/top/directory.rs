@@ -1,16 +1,20 @@
-//! Samples of a log in a directory, with or without a running writer. How much was appended is the growth of its
+//! Samples of the logs in a directory, with or without a running writer. How much was appended is the growth of their
 //! stores.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use super::sample::{Counters, Health, Sample};
+use super::logs::LogState;
+use super::sample::{Counters, Health, Look, Sample};
 use crate::cli::commands::info::report::state;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, quoted};
 use crate::cli::system::log_dir;
-use crate::log::{LogReader, Offset, SegmentInfo};
+use crate::cli::target::Directory;
+use crate::log::{
+    CatalogReader, LogEntry, LogError, LogId, LogName, LogReader, Offset, SegmentInfo,
+};
 use crate::service::DiskUse;
 
 /// A log in a directory that is watched.
@@ -33,19 +37,90 @@ impl DirectorySource {
         log.refresh().map_err(|error| Failure::from(&error))?;
         let segments = log.segments();
         self.growth.grow(&segments);
+        let lowest = log.log_start().map_err(|error| Failure::from(&error))?;
         Ok(Sample {
             at: Instant::now(),
             address: None,
             health: health(log, &self.dir),
-            lowest: log.log_start().map_err(|error| Failure::from(&error))?.0,
-            next: log.stable_offset().0,
+            offsets: Some((lowest.0, log.stable_offset().0)),
             committed: None,
             n_segments: segments.len() as u64,
             bytes: log.size_bytes(),
-            appended: Counters { records: log.append_offset().0, bytes: Some(self.growth.bytes) },
+            appended: Some(Counters {
+                records: log.append_offset().0,
+                bytes: Some(self.growth.bytes),
+            }),
+            by_topic: None,
             disk: DiskUse::measure(&self.dir).ok().map(Into::into),
             server: None,
         })
+    }
+}
+
+/// Several logs of a directory that are watched.
+pub(super) struct DirectoryLogs {
+    root: PathBuf,
+    dir: Directory,
+    growth: HashMap<LogId, Growth>,
+}
+
+impl DirectoryLogs {
+    pub(super) fn new(root: &Path) -> DirectoryLogs {
+        let dir = Directory::new(root).keeping_readers();
+        DirectoryLogs { root: root.to_owned(), dir, growth: HashMap::new() }
+    }
+
+    /// The default log's sample with the counters of all logs, which are unknown if the catalog can't be read.
+    pub(super) fn sample_all(&mut self, default: &mut DirectorySource) -> Result<Look, Failure> {
+        // The default log comes last, so that its offsets include each record that the rates count.
+        let catalog = self.dir.catalog().and_then(CatalogReader::load).ok();
+        let logs = catalog.map(|catalog| self.look(&Vec::from_iter(catalog.logs())));
+        let appended = logs.is_some().then(|| self.appended());
+        Ok((Sample { appended, ..default.sample()? }, logs))
+    }
+
+    pub(super) fn sample_topic(&mut self, topic: &LogName) -> Result<Look, Failure> {
+        let catalog = self.dir.catalog()?.load()?;
+        let logs = self.look(&catalog.topic(topic).map_err(LogError::from)?);
+        let sample = Sample {
+            appended: Some(self.appended()),
+            disk: DiskUse::measure(&self.root).ok().map(Into::into),
+            ..Sample::of_topic(&logs, "readable", "damaged")
+        };
+        Ok((sample, Some(logs)))
+    }
+
+    /// The bytes that were appended. The records are counted from the offsets of the logs.
+    fn appended(&self) -> Counters {
+        Counters { records: 0, bytes: Some(self.growth.values().map(|it| it.bytes).sum()) }
+    }
+
+    fn look(&mut self, logs: &[&LogEntry]) -> Vec<LogState> {
+        // The reader of a deleted log would keep its files on the disk.
+        if logs.iter().filter(|log| self.growth.contains_key(&log.id)).count() < self.growth.len() {
+            *self = DirectoryLogs::new(&self.root);
+        }
+        logs.iter().map(|log| self.state_of(log)).collect()
+    }
+
+    fn state_of(&mut self, log: &LogEntry) -> LogState {
+        let name = log.name.to_string();
+        let reader = match self.dir.refreshed(log) {
+            Ok(reader) => reader,
+            Err(error) => {
+                let problem = Some(error.to_string());
+                return LogState { name, append_offset: 0, segments: 0, bytes: 0, problem };
+            }
+        };
+        let segments = reader.segments();
+        self.growth.entry(log.id).or_insert_with(|| Growth::of(&segments)).grow(&segments);
+        LogState {
+            name,
+            append_offset: reader.append_offset().0,
+            segments: segments.len() as u64,
+            bytes: reader.size_bytes(),
+            problem: reader.recovery().damage.first().map(ToString::to_string),
+        }
     }
 }
 
@@ -115,11 +190,12 @@ mod tests {
         let log = Log::open(dir.path(), LogConfig::default()).expect("a log");
         let mut source = DirectorySource::open(dir.path()).expect("beside it");
         let before = source.sample().expect("a look");
-        assert_eq!((before.next, before.health.word), (0, "open"));
+        assert_eq!((before.offsets, before.health.word), (Some((0, 0)), "open"));
         log.append(&Append::new(&[NewRecord::new(b"hello"), NewRecord::new(b"you")])).expect("it");
         let after = source.sample().expect("a look");
-        assert_eq!((after.next, after.appended.records), (2, 2));
-        assert!(after.appended.bytes > before.appended.bytes, "{after:?}");
+        let appended = after.appended.expect("counters");
+        assert_eq!((after.offsets, appended.records), (Some((0, 2)), 2));
+        assert!(appended.bytes > before.appended.expect("counters").bytes, "{after:?}");
         drop(log);
         // A process that another test is just starting shares the lock for a moment.
         let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);

@@ -9,12 +9,13 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{LineGauge, Sparkline};
 
 use super::latency::Quantiles;
-use super::rates::{Flow, Rates};
+use super::rates::{Flow, Rates, TopicRate};
 use super::sample::{Disk, Sample, ServerMetrics};
 use super::source::WatchTarget;
 use super::units;
 use super::view::View;
 use crate::cli::reporting::output::{binary_bytes, counted};
+use crate::cli::reporting::suggestions::Scope;
 use crate::text::time::display_time;
 
 /// The width of the names at the left.
@@ -69,7 +70,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, view: &View, palette: Palette) {
     // These are missing while the last sample failed, so old rates aren't shown as current ones.
     let rates = view.rates.as_ref();
     screen.blank();
-    screen.log(sample);
+    screen.log(sample, &view.scope);
     screen.disk(sample.disk.as_ref());
     screen.connections(sample.server.as_ref());
     screen.latencies(rates, sample.server.is_some());
@@ -115,7 +116,11 @@ impl Screen<'_, '_> {
         let title = Span::styled("proglog top", self.palette.title());
         let time = display_time(view.at_us);
         let time = time.split('T').nth(1).and_then(|time| time.split('.').next()).unwrap_or("");
-        let target = Span::raw(format!("  {}{}", view.target, view.subtitle));
+        let target = Span::raw(match &view.scope {
+            Scope::Unnamed => format!("  {}", view.target),
+            Scope::Log(log) => format!("  {}, log {log}", view.target),
+            Scope::Topic(topic) => format!("  {}, topic {topic}", view.target),
+        });
         let how = Span::raw(format!("  every {:?}, {time} UTC, q ends", view.interval));
         self.line(Line::from(vec![title, target, how]));
     }
@@ -133,14 +138,19 @@ impl Screen<'_, '_> {
         self.line(Line::from(vec![Span::styled(word.to_owned(), style), Span::raw(detail)]));
     }
 
-    fn log(&mut self, sample: &Sample) {
-        let committed = sample.committed.map(|offset| format!(", committed {offset}"));
-        let lowest = sample.lowest;
-        let next = sample.next;
-        let committed = committed.unwrap_or_default();
-        self.row("offsets", format!("lowest {lowest}, next {next}{committed}"));
+    fn log(&mut self, sample: &Sample, scope: &Scope) {
+        if let Some((lowest, next)) = sample.offsets {
+            let committed = sample.committed.map(|offset| format!(", committed {offset}"));
+            let committed = committed.unwrap_or_default();
+            self.row("offsets", format!("lowest {lowest}, next {next}{committed}"));
+        }
+        let name = match scope {
+            Scope::Unnamed => "default log",
+            Scope::Log(_) => "log",
+            Scope::Topic(_) => "topic",
+        };
         let segments = counted(sample.n_segments, "segment");
-        self.row("log", format!("{segments}, {}", binary_bytes(sample.bytes)));
+        self.row(name, format!("{segments}, {}", binary_bytes(sample.bytes)));
     }
 
     fn disk(&mut self, disk: Option<&Disk>) {
@@ -203,7 +213,9 @@ impl Screen<'_, '_> {
     fn flows(&mut self, view: &View, rates: Option<&Rates>, has_reads: bool) {
         self.blank();
         let n_flows = if has_reads { 2 } else { 1 };
-        let n_rows = (self.rest.height / n_flows).saturating_sub(1).min(MAX_HISTORY_ROWS);
+        // The busiest topics get the same share of the rows as a rate with its history, however many there are.
+        let n_parts = n_flows + u16::from(view.scope == Scope::Unnamed);
+        let n_rows = (self.rest.height / n_parts).saturating_sub(1).min(MAX_HISTORY_ROWS);
         self.flow("appends", rates.map(|rates| rates.appends));
         self.history(&view.appends, n_rows);
         if has_reads {
@@ -211,6 +223,15 @@ impl Screen<'_, '_> {
             self.history(&view.reads, n_rows);
         } else if matches!(view.target, WatchTarget::Grpc(_)) {
             self.row("", "use --http to see reads, latencies and the disk".to_owned());
+        }
+        self.topics(rates.and_then(|rates| rates.topics.as_deref()).unwrap_or_default());
+    }
+
+    fn topics(&mut self, topics: &[TopicRate]) {
+        for (place, TopicRate { topic, append_records_per_s }) in topics.iter().enumerate() {
+            let rate = units::rate(Some(*append_records_per_s));
+            let name = if place == 0 { "busiest" } else { "" };
+            self.row(name, format!("{rate:>10} records/s  {topic}"));
         }
     }
 

@@ -4,11 +4,14 @@ use std::time::{Duration, Instant};
 
 use tokio::runtime::Runtime;
 
-use super::sample::{Counters, Health, Sample};
+use super::logs::LogState;
+use super::sample::{Counters, Health, Look, Sample};
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::{Client, ClientConfig, FullStatus, RetryConfig};
-use crate::log::LogName;
+use crate::log::{LogName, LogSummary};
+use crate::service::UPGRADE_NEEDED;
 
 /// The time limit for one sample.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -33,17 +36,31 @@ impl GrpcSource {
         Ok(GrpcSource { runtime, client: client.map_err(|error| Failure::from(&error))?.log(log) })
     }
 
-    pub(super) fn n_named(&self) -> Option<u64> {
-        let logs = self.runtime.block_on(self.client.list_logs()).ok()?;
-        Some(logs.iter().filter(|log| !log.name.is_default()).count() as u64)
-    }
-
-    pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
+    pub(super) fn look(&self, scope: &Scope) -> Result<Look, Failure> {
         let GrpcSource { runtime, client } = self;
+        let states = |logs: &[LogSummary]| Vec::from_iter(logs.iter().map(LogState::of));
+        if let Scope::Topic(topic) = scope {
+            let topic = runtime.block_on(client.describe_topic(topic));
+            let logs = states(&topic.map_err(|error| Failure::from(&error))?.logs);
+            let address = runtime.block_on(client.server());
+            let sample = Sample { address, ..Sample::of_topic(&logs, "ready", "read_only") };
+            return Ok((sample, Some(logs)));
+        }
+
+        // The list comes first, so that the offsets include each record that the rates count.
+        let listed = (*scope == Scope::Unnamed).then(|| runtime.block_on(client.list_logs()));
         // A node without a leader is worth watching, too.
         let status = runtime.block_on(client.unconfirmed_status());
         let sample = sample(status.map_err(|error| Failure::from(&error))?);
-        Ok(Sample { address: runtime.block_on(client.server()), ..sample })
+        let sample = Sample { address: runtime.block_on(client.server()), ..sample };
+        Ok(match listed {
+            Some(Ok(logs)) => (sample, Some(states(&logs))),
+            // A server that can't list its logs because of its version has only the default log.
+            Some(Err(error)) if error.code() != UPGRADE_NEEDED => {
+                (Sample { appended: None, ..sample }, None)
+            }
+            _ => (sample, None),
+        })
     }
 }
 
@@ -52,12 +69,12 @@ fn sample(FullStatus { log: status, append_offset, .. }: FullStatus) -> Sample {
         at: Instant::now(),
         address: None,
         health: Health::of_server(status.refusal.map(|(_, message)| message)),
-        lowest: status.lowest.0,
-        next: status.next.0,
+        offsets: Some((status.lowest.0, status.next.0)),
         committed: Some(status.committed.0),
         n_segments: status.n_segments,
         bytes: status.size_bytes,
-        appended: Counters { records: append_offset.0, bytes: None },
+        appended: Some(Counters { records: append_offset.0, bytes: None }),
+        by_topic: None,
         disk: None,
         server: None,
     }

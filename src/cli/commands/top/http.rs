@@ -14,24 +14,30 @@ use hyper::rt::{Read, Write};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tonic::codegen::http::uri::Authority;
 
-use super::sample::{STARTING, Sample};
+use super::logs::LogState;
+use super::sample::{Look, STARTING, Sample, ServerMetrics};
 use super::scrape::MetricValues;
 use crate::cli::reporting::client_failure::hint_with_flags;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::{ClientConfig, ClientError, Token, authority, innermost};
-use crate::log::LogName;
+use crate::log::{CatalogError, LogError, LogName};
 use crate::net;
 use crate::security::tls::{self, Alpn, TlsConnector};
 
 /// The time limit for one sample.
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The part of that time which the list of logs may take.
+const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The size limit of a response. The ones that are requested are much shorter.
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
@@ -50,21 +56,34 @@ pub(super) struct HttpSource {
     /// The server that is watched comes first.
     servers: VecDeque<Server>,
     kept: Option<KeptConnection>,
-    /// Whether to request the description of the log. A client that may see the metrics may lack the permission for it,
-    /// and should be counted as denied only once.
-    may_ask_about: bool,
+    denied: Denied,
+}
+
+/// The requests that aren't repeated. A client that may see the metrics may lack the permission for them, and should be
+/// counted as denied only once.
+#[derive(Default)]
+struct Denied {
+    description: bool,
+    list: bool,
 }
 
 struct Server {
     authority: Authority,
     tls: Option<TlsConnector>,
     token: Option<Token>,
-    log: LogName,
+    scope: Scope,
 }
 
 struct HttpResponse {
     status: StatusCode,
     body: Bytes,
+}
+
+/// A page of `GET /v1/logs`, or a topic.
+#[derive(Deserialize)]
+struct LogList {
+    logs: Vec<LogState>,
+    next_after: Option<String>,
 }
 
 /// The body of an error response.
@@ -78,7 +97,7 @@ struct Problem {
 impl HttpSource {
     pub(super) fn new(
         address: &str,
-        log: &LogName,
+        scope: &Scope,
         config: &ClientConfig,
     ) -> Result<HttpSource, Failure> {
         let connector = config.tls.as_ref().map(|tls| tls.connector(config.connect_timeout));
@@ -89,7 +108,7 @@ impl HttpSource {
                 authority,
                 tls: tls.clone(),
                 token: config.token.clone(),
-                log: log.clone(),
+                scope: scope.clone(),
             })
         };
         let servers: Result<_, ClientError> = address.split(',').map(server).collect();
@@ -97,22 +116,14 @@ impl HttpSource {
             ClientError::BadAddress { .. } => Failure::from(&error).hint("such as localhost:8080"),
             _ => Failure::from(&error),
         })?;
-        Ok(HttpSource { runtime: runtime()?, servers, kept: None, may_ask_about: true })
-    }
-
-    pub(super) fn n_named(&mut self) -> Option<u64> {
-        let HttpSource { runtime, servers, kept, .. } = self;
-        let metrics = runtime
-            .block_on(async { timeout(SAMPLE_TIMEOUT, servers[0].get(kept, "/metrics")).await });
-        MetricValues::parse(&String::from_utf8_lossy(&metrics.ok()?.ok()?.body))
-            .count("proglog_logs")
+        Ok(HttpSource { runtime: runtime()?, servers, kept: None, denied: Denied::default() })
     }
 
     /// Takes a sample of the server that was watched before, or else of the first one that responds.
-    pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
-        let HttpSource { runtime, servers, kept, may_ask_about } = self;
+    pub(super) fn sample(&mut self) -> Result<Look, Failure> {
+        let HttpSource { runtime, servers, kept, denied } = self;
         if kept.is_some() || servers.len() == 1 {
-            let sample = runtime.block_on(scrape_with_timeout(&servers[0], kept, may_ask_about));
+            let sample = runtime.block_on(scrape_with_timeout(&servers[0], kept, denied));
             if sample.is_ok() || servers.len() == 1 {
                 return sample;
             }
@@ -121,13 +132,13 @@ impl HttpSource {
         }
         let attempts = servers.iter().enumerate().map(async |(place, server)| {
             let mut kept = None;
-            let mut may_ask_about = true;
-            let sample = scrape_with_timeout(server, &mut kept, &mut may_ask_about).await?;
-            Ok::<_, Failure>((place, sample, kept, may_ask_about))
+            let mut denied = Denied::default();
+            let sample = scrape_with_timeout(server, &mut kept, &mut denied).await?;
+            Ok::<_, Failure>((place, sample, kept, denied))
         });
         let first = runtime.block_on(net::first_success(attempts.collect()));
         let (place, sample);
-        (place, sample, *kept, *may_ask_about) = first.map_err(|mut all| all.remove(0))?;
+        (place, sample, *kept, *denied) = first.map_err(|mut all| all.remove(0))?;
         servers.rotate_left(place);
         Ok(sample)
     }
@@ -136,13 +147,14 @@ impl HttpSource {
 async fn scrape_with_timeout(
     server: &Server,
     kept: &mut Option<KeptConnection>,
-    may_ask_about: &mut bool,
-) -> Result<Sample, Failure> {
+    denied: &mut Denied,
+) -> Result<Look, Failure> {
     // A connection that has timed out is dropped: its late response would be mistaken for the next response.
-    let sample = timeout(SAMPLE_TIMEOUT, scrape(server, kept, may_ask_about)).await;
+    let look = timeout(SAMPLE_TIMEOUT, scrape(server, kept, denied)).await;
     let late =
         |_| unreached(&format!("{}: {}", server.authority, net::no_response(SAMPLE_TIMEOUT)));
-    Ok(Sample { address: Some(server.authority.to_string()), ..sample.map_err(late)?? })
+    let (sample, logs) = look.map_err(late)??;
+    Ok((Sample { address: Some(server.authority.to_string()), ..sample }, logs))
 }
 
 fn unreached(where_and_why: &str) -> Failure {
@@ -153,44 +165,127 @@ fn unreached(where_and_why: &str) -> Failure {
 async fn scrape(
     server: &Server,
     kept: &mut Option<KeptConnection>,
-    may_ask_about: &mut bool,
-) -> Result<Sample, Failure> {
+    denied: &mut Denied,
+) -> Result<Look, Failure> {
     let metrics = server.get(kept, "/metrics").await?;
     if metrics.status != StatusCode::OK {
         return Err(server.rejected(&metrics));
     }
-
-    // A node without a leader is worth watching, too.
-    let path =
-        if server.log.is_default() { "log".to_owned() } else { format!("logs/{}", server.log) };
-    let path = &format!("/v1/{path}?allow_unconfirmed=true");
-    let about = if *may_ask_about { Some(server.get(kept, path).await?) } else { None };
-    let is_denied = |about: &HttpResponse| {
-        about.status == StatusCode::FORBIDDEN || about.status == StatusCode::UNAUTHORIZED
-    };
-    *may_ask_about = *may_ask_about && !about.as_ref().is_some_and(is_denied);
-    let description = about.as_ref().filter(|about| about.status == StatusCode::OK);
-    let description = description.and_then(|about| serde_json::from_slice(&about.body).ok());
-
     let text = String::from_utf8_lossy(&metrics.body);
-    let scraped = MetricValues::parse(&text).of_log(&server.log);
-    scraped.sample(description).ok_or_else(|| {
-        match about.as_ref().and_then(HttpResponse::problem) {
-            _ if !scraped.is_of_proglog() => server.is_another(),
-            Some(problem) if problem.code == STARTING || !server.log.is_default() => {
-                problem.into_failure()
-            }
-            None if !server.log.is_default() => {
-                let message = format!("the server has no metrics for log {}", server.log);
-                Failure::new(Exit::Failed, "no_metrics", message)
-                    .hint("only the first 1,000 logs have them; use --server")
-            }
-            _ => server.has_no_log(),
+    let values = MetricValues::parse(&text);
+    if !values.is_of_proglog() {
+        return Err(server.is_another());
+    }
+
+    match &server.scope {
+        Scope::Log(log) => {
+            Ok((sample_log(server, kept, denied, log, &values.of_log(log)).await?, None))
         }
+        Scope::Topic(topic) => sample_topic(server, kept, denied, topic, &values).await,
+        Scope::Unnamed => {
+            let values = values.of_all_logs();
+            let sample = sample_log(server, kept, denied, &LogName::default(), &values).await?;
+            let (mut logs, are_all) = values.logs();
+            if !are_all {
+                // A node without a leader lists nothing, and its metrics are still worth seeing.
+                let listed = timeout(LIST_TIMEOUT, list_rest(server, kept, denied, &mut logs));
+                let _ = listed.await;
+            }
+            Ok((sample, Some(logs)))
+        }
+    }
+}
+
+async fn sample_log(
+    server: &Server,
+    kept: &mut Option<KeptConnection>,
+    denied: &mut Denied,
+    log: &LogName,
+    values: &MetricValues<'_>,
+) -> Result<Sample, Failure> {
+    // A node without a leader is worth watching, too.
+    let path = if log.is_default() { "log".to_owned() } else { format!("logs/{log}") };
+    let path = &format!("/v1/{path}?allow_unconfirmed=true");
+    let about = server.get_unless_denied(kept, path, &mut denied.description).await?;
+    let description = about.as_ref().and_then(HttpResponse::document);
+
+    values.sample(description).ok_or_else(|| match about.as_ref().and_then(HttpResponse::problem) {
+        Some(problem) if problem.code == STARTING || !log.is_default() => problem.into_failure(),
+        None if !log.is_default() => no_metrics(&format!("log {log}")),
+        _ => server.has_no_log(),
     })
 }
 
+async fn sample_topic(
+    server: &Server,
+    kept: &mut Option<KeptConnection>,
+    denied: &mut Denied,
+    topic: &LogName,
+    values: &MetricValues<'_>,
+) -> Result<Look, Failure> {
+    let of_server = values.sample(None).ok_or_else(|| server.has_no_log())?;
+    let (mut logs, are_all) = values.logs();
+    // The logs have series in the order of their names, and no partition's name sorts after this one.
+    let beyond = format!("{topic}~~");
+    if !are_all && !topic.is_default() && last_named(&logs).is_none_or(|last| last < beyond) {
+        let path = &format!("/v1/topics/{topic}");
+        let described = server.get_unless_denied(kept, path, &mut denied.list).await?;
+        logs = match described.as_ref().and_then(HttpResponse::document::<LogList>) {
+            Some(described) => described.logs,
+            None => {
+                let problem = described.as_ref().and_then(HttpResponse::problem);
+                let other = || no_metrics(&format!("topic {topic}"));
+                return Err(problem.map_or_else(other, Problem::into_failure));
+            }
+        };
+    }
+    logs.retain(|log| log.is_of(topic));
+    if logs.is_empty() {
+        return Err(LogError::from(CatalogError::NoSuchTopic { name: topic.to_string() }).into());
+    }
+
+    let read = values.of_topic("read", topic, logs.len());
+    let sample = Sample {
+        appended: values.of_topic("append", topic, logs.len()),
+        disk: of_server.disk,
+        server: of_server.server.map(|metrics| ServerMetrics { read, ..metrics }),
+        ..Sample::of_topic(&logs, "ready", "read_only")
+    };
+    Ok((sample, Some(logs)))
+}
+
+/// Adds the logs that have no series, as far as the caller may see them.
+async fn list_rest(
+    server: &Server,
+    kept: &mut Option<KeptConnection>,
+    denied: &mut Denied,
+    logs: &mut Vec<LogState>,
+) -> Option<()> {
+    let mut after = last_named(logs)?;
+    loop {
+        let path = &format!("/v1/logs?after={after}");
+        let page = server.get_unless_denied(kept, path, &mut denied.list).await.ok()??;
+        let page: LogList = page.document()?;
+        logs.extend(page.logs);
+        after = page.next_after.filter(|next| *next > after)?;
+    }
+}
+
+fn last_named(logs: &[LogState]) -> Option<String> {
+    let named = logs.iter().filter(|log| !log.is_of(&LogName::default()));
+    named.map(|log| &log.name).max().cloned()
+}
+
+fn no_metrics(subject: &str) -> Failure {
+    Failure::new(Exit::Failed, "no_metrics", format!("the server has no metrics for {subject}"))
+        .hint("only the first 1,000 logs have them; use --server")
+}
+
 impl HttpResponse {
+    fn document<T: DeserializeOwned>(&self) -> Option<T> {
+        (self.status == StatusCode::OK).then(|| serde_json::from_slice(&self.body).ok())?
+    }
+
     fn problem(&self) -> Option<Problem> {
         serde_json::from_slice(&self.body).ok()
     }
@@ -203,6 +298,21 @@ impl Problem {
 }
 
 impl Server {
+    /// Like [`Server::get`], but sends nothing once the request has been denied.
+    async fn get_unless_denied(
+        &self,
+        kept: &mut Option<KeptConnection>,
+        path: &str,
+        is_denied: &mut bool,
+    ) -> Result<Option<HttpResponse>, Failure> {
+        if *is_denied {
+            return Ok(None);
+        }
+        let response = self.get(kept, path).await?;
+        *is_denied = [StatusCode::FORBIDDEN, StatusCode::UNAUTHORIZED].contains(&response.status);
+        Ok(Some(response))
+    }
+
     /// Sends a request on the connection that is kept, or on a new one if that fails.
     async fn get(
         &self,
@@ -322,11 +432,11 @@ mod tests {
         let listeners = Listeners { http: Some(listener), grpc: None };
         let config = ServerConfig::for_records_of(1000);
         let served = runtime.spawn(run(listeners, Arc::new(log), config, shutdown));
-        let mut source = HttpSource::new(&address, &LogName::default(), &ClientConfig::default())
-            .expect("a source");
+        let mut source =
+            HttpSource::new(&address, &Scope::Unnamed, &ClientConfig::default()).expect("a source");
         let failure = source.sample().expect_err("there is nothing to see");
         assert_eq!(failure.code, STARTING);
-        source.may_ask_about = false;
+        source.denied.description = true;
         let failure = source.sample().expect_err("there is nothing to see");
         assert_eq!((&*failure.code, failure.message.contains("isn't open now")), (STARTING, true));
         trigger.request();

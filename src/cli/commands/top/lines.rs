@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::rates::Flow;
+use super::rates::{Flow, TopicRate};
 use super::sample::RegistrySize;
 use super::sampler::SampleResult;
 use super::source::WatchTarget;
@@ -16,10 +16,14 @@ use super::view::View;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{is_reader_gone, print_json};
+use crate::cli::reporting::suggestions::Scope;
 use crate::text::time::display_time;
 
 /// How long to wait for a sample before checking whether to stop.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How many of the busiest topics a line of text names.
+const TOPICS_IN_LINE: usize = 3;
 
 /// Prints the current sample and the ones that follow, until `count` lines are printed or there is a reason to stop.
 pub(super) fn run(
@@ -134,7 +138,19 @@ fn columns(view: &View) -> Vec<Column> {
         columns.push(("disk", 5, percent));
     }
     columns.extend(line.registry.map(|it| ("schemas", 7, units::number(Some(it.versions)))));
+    if view.scope == Scope::Unnamed {
+        columns.push(("busiest", 7, busiest(line.topics.unwrap_or_default())));
+    }
     columns
+}
+
+/// The topics as one word, such as `orders:400,clicks:100`.
+fn busiest(topics: &[TopicRate]) -> String {
+    let word = |it: &TopicRate| format!("{}:{:.0}", it.topic, it.append_records_per_s.ceil());
+    match topics {
+        [] => units::UNKNOWN.to_owned(),
+        _ => Vec::from_iter(topics.iter().take(TOPICS_IN_LINE).map(word)).join(","),
+    }
 }
 
 /// A sample as JSON. Unknown values are `null`.
@@ -173,6 +189,7 @@ struct Line<'a> {
     disk_free_bytes: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     registry: Option<RegistrySize>,
+    topics: Option<&'a [TopicRate]>,
 }
 
 impl<'a> Line<'a> {
@@ -198,8 +215,8 @@ impl<'a> Line<'a> {
         Line {
             state: sample.health.word,
             detail: sample.health.detail.as_deref(),
-            lowest_offset: Some(sample.lowest),
-            next_offset: Some(sample.next),
+            lowest_offset: sample.offsets.map(|(lowest, _)| lowest),
+            next_offset: sample.offsets.map(|(_, next)| next),
             committed_offset: sample.committed,
             segments: Some(sample.n_segments),
             bytes: Some(sample.bytes),
@@ -227,6 +244,7 @@ impl<'a> Line<'a> {
             fsync_p99_seconds: rates.fsync_latency.map(|latency| latency.p99_s),
             read_p50_seconds: rates.read_latency.map(|latency| latency.p50_s),
             read_p99_seconds: rates.read_latency.map(|latency| latency.p99_s),
+            topics: rates.topics.as_deref(),
             ..self
         }
     }
@@ -250,7 +268,7 @@ mod tests {
         let view = view_of(of_server());
         let header = header(&view);
         let row = row(&view);
-        assert_eq!(header.chars().count(), row.chars().count());
+        assert_eq!(header.find("busiest"), row.replace('µ', "u").find("orders"));
         let pairs: Vec<_> = words(&header).into_iter().zip(words(&row)).skip(1).collect();
         for pair in [
             ("state", "ready"),
@@ -261,6 +279,7 @@ mod tests {
             ("fsync p99", "-"),
             ("clients", "3"),
             ("disk", "42 %"),
+            ("busiest", "orders:400,clicks:100"),
         ] {
             assert!(pairs.contains(&pair), "{pair:?} isn't in {pairs:?}");
         }

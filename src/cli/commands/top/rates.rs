@@ -1,7 +1,12 @@
 //! Rates and latencies between two samples.
 
+use serde::Serialize;
+
 use super::latency::Quantiles;
 use super::sample::{Counters, Sample, ServerMetrics};
+
+/// How many of the busiest topics are listed.
+const MAX_TOPICS: usize = 10;
 
 /// The rates and latencies between two samples. A field is `None` if the source doesn't report it.
 #[derive(Clone, Debug, PartialEq)]
@@ -11,6 +16,14 @@ pub(super) struct Rates {
     pub(super) append_latency: Option<Quantiles>,
     pub(super) fsync_latency: Option<Quantiles>,
     pub(super) read_latency: Option<Quantiles>,
+    /// The busiest topics, with the highest rate first.
+    pub(super) topics: Option<Vec<TopicRate>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(super) struct TopicRate {
+    pub(super) topic: String,
+    pub(super) append_records_per_s: f64,
 }
 
 /// Records and bytes per second.
@@ -27,25 +40,33 @@ impl Rates {
         if seconds <= 0.0 {
             return None;
         }
-        let appends = Flow::between(&before.appended, &now.appended, seconds)?;
+        let mut appends = Flow::between(&before.appended?, &now.appended?, seconds)?;
+        let mut topics = topic_rates(before, now, seconds);
+        if let Some(topics) = &mut topics {
+            appends.raise_to(topics.iter().map(|topic| topic.append_records_per_s).sum());
+            topics.truncate(MAX_TOPICS);
+        }
+
+        let rates = Rates {
+            appends,
+            reads: None,
+            append_latency: None,
+            fsync_latency: None,
+            read_latency: None,
+            topics,
+        };
         let (Some(earlier), Some(later)) = (&before.server, &now.server) else {
-            return Some(Rates {
-                appends,
-                reads: None,
-                append_latency: None,
-                fsync_latency: None,
-                read_latency: None,
-            });
+            return Some(rates);
         };
         // Each server has its own counters, so samples of different servers can't be compared.
         if before.address != now.address {
             return None;
         }
-        Rates::of_server(appends, earlier, later, seconds)
+        rates.with_metrics(earlier, later, seconds)
     }
 
-    fn of_server(
-        appends: Flow,
+    fn with_metrics(
+        self,
         before: &ServerMetrics,
         now: &ServerMetrics,
         seconds: f64,
@@ -53,17 +74,41 @@ impl Rates {
         if before.started_s != now.started_s {
             return None;
         }
+        let read = before.read.zip(now.read);
         Some(Rates {
-            appends,
-            reads: Some(Flow::between(&before.read, &now.read, seconds)?),
+            reads: read.and_then(|(before, now)| Flow::between(&before, &now, seconds)),
             append_latency: now.append_latency.quantiles_since(&before.append_latency),
             fsync_latency: now.fsync_latency.quantiles_since(&before.fsync_latency),
             read_latency: now.read_latency.quantiles_since(&before.read_latency),
+            ..self
         })
     }
 }
 
+/// The topics that have got records, with the highest rate first.
+fn topic_rates(before: &Sample, now: &Sample, seconds: f64) -> Option<Vec<TopicRate>> {
+    let before = before.by_topic.as_ref()?;
+    let rate = |(topic, n_records): (&String, &u64)| {
+        let n_new = n_records.saturating_sub(before.get(topic).copied().unwrap_or(0));
+        let append_records_per_s = n_new as f64 / seconds;
+        (n_new > 0).then(|| TopicRate { topic: topic.clone(), append_records_per_s })
+    };
+    let mut topics = Vec::from_iter(now.by_topic.as_ref()?.iter().filter_map(rate));
+    topics.sort_by(|one, other| other.append_records_per_s.total_cmp(&one.append_records_per_s));
+    Some(topics)
+}
+
 impl Flow {
+    /// A node's counters have only the appends that it has acknowledged itself, but its logs grow by those of all nodes.
+    fn raise_to(&mut self, records_per_s: f64) {
+        if records_per_s > self.records_per_s {
+            if self.records_per_s == 0.0 {
+                self.bytes_per_s = None;
+            }
+            self.records_per_s = records_per_s;
+        }
+    }
+
     fn between(before: &Counters, now: &Counters, seconds: f64) -> Option<Flow> {
         let a_second = |before: u64, now: u64| Some(now.checked_sub(before)? as f64 / seconds);
         Some(Flow {
@@ -90,11 +135,20 @@ mod tests {
         let before = of_server();
         let mut now = before.clone();
         now.at += TWO_SECONDS;
-        now.appended = Counters { records: before.appended.records + 10, ..before.appended };
+        now.appended.as_mut().expect("counters").records += 10;
         let rates = Rates::between(&before, &now).expect("rates");
         assert_eq!(rates.appends, Flow { records_per_s: 5.0, bytes_per_s: Some(0.0) });
         assert_eq!(rates.reads, Some(Flow { records_per_s: 0.0, bytes_per_s: Some(0.0) }));
         assert_eq!(rates.append_latency, None, "nothing of that kind was seen");
+    }
+
+    #[test]
+    fn a_node_that_only_replicates_shows_the_growth_of_its_logs() {
+        let before = of_server();
+        let by_topic = Some([("orders".to_owned(), 10)].into());
+        let now = Sample { at: before.at + TWO_SECONDS, by_topic, ..before.clone() };
+        let rates = Rates::between(&before, &now).expect("rates");
+        assert_eq!(rates.appends, Flow { records_per_s: 5.0, bytes_per_s: None });
     }
 
     #[test]
@@ -123,7 +177,7 @@ mod tests {
         assert_eq!(Rates::between(&before, &before), None);
         let mut now = before.clone();
         now.at += TWO_SECONDS;
-        now.appended.records -= 1;
+        now.appended.as_mut().expect("counters").records -= 1;
         assert_eq!(Rates::between(&before, &now), None);
     }
 }

@@ -1,32 +1,40 @@
-//! The state of a log at one moment, from any source.
+//! The state of what is watched at one moment, from any source.
 
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 use serde::Serialize;
 
 use super::latency::Buckets;
+use super::logs::LogState;
 use crate::service::DiskUse;
 
 /// The error code of a server whose log isn't open yet.
 pub(super) const STARTING: &str = "starting";
 
-/// The state of a log. `None` stands for what the source doesn't report.
+/// The state of a log or a topic. `None` stands for what the source doesn't report. If all logs are watched, the counters
+/// cover them all, and the offsets and sizes are the default log's.
 #[derive(Clone, Debug)]
 pub(super) struct Sample {
     pub(super) at: Instant,
     /// The server that responded: one of several, if several are watched.
     pub(super) address: Option<String>,
     pub(super) health: Health,
-    pub(super) lowest: u64,
-    pub(super) next: u64,
+    /// The lowest and the next offset. A topic has none.
+    pub(super) offsets: Option<(u64, u64)>,
     pub(super) committed: Option<u64>,
     pub(super) n_segments: u64,
     /// The size of all segments.
     pub(super) bytes: u64,
-    pub(super) appended: Counters,
+    pub(super) appended: Option<Counters>,
+    /// The records that each topic has got, if all logs are watched.
+    pub(super) by_topic: Option<BTreeMap<String, u64>>,
     pub(super) disk: Option<Disk>,
     pub(super) server: Option<ServerMetrics>,
 }
+
+/// A sample, and each of its logs if it covers several.
+pub(super) type Look = (Sample, Option<Vec<LogState>>);
 
 /// Whether the log works as it should.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +66,7 @@ pub(super) struct Disk {
 /// Values that only a server's metrics have.
 #[derive(Clone, Debug)]
 pub(super) struct ServerMetrics {
-    pub(super) read: Counters,
+    pub(super) read: Option<Counters>,
     pub(super) append_latency: Buckets,
     pub(super) fsync_latency: Buckets,
     pub(super) read_latency: Buckets,
@@ -74,6 +82,34 @@ pub(super) struct ServerMetrics {
 pub(super) struct RegistrySize {
     pub(super) subjects: u64,
     pub(super) versions: u64,
+}
+
+impl Sample {
+    /// The sample of a topic, without counters. Its state is `word`, or `bad_word` if a partition has a problem.
+    pub(super) fn of_topic(
+        logs: &[LogState],
+        word: &'static str,
+        bad_word: &'static str,
+    ) -> Sample {
+        let problem = |log: &LogState| Some(format!("{}: {}", log.name, log.problem.as_ref()?));
+        let health = match logs.iter().find_map(problem) {
+            None => Health::good(word),
+            detail => Health { word: bad_word, detail, is_good: false },
+        };
+        Sample {
+            at: Instant::now(),
+            address: None,
+            health,
+            offsets: None,
+            committed: None,
+            n_segments: logs.iter().map(|log| log.segments).sum(),
+            bytes: logs.iter().map(|log| log.bytes).sum(),
+            appended: None,
+            by_topic: None,
+            disk: None,
+            server: None,
+        }
+    }
 }
 
 impl Health {

@@ -22,11 +22,14 @@ pub(super) fn start(
     let sampling = move || {
         loop {
             thread::sleep(next.saturating_duration_since(Instant::now()));
-            if sender.send(source.sample()).is_err() {
+            let started = Instant::now();
+            let sample = source.sample();
+            let took = started.elapsed();
+            if sender.send(sample).is_err() {
                 return;
             }
-            // After a slow sample the next one is late, instead of several in a row.
-            next = (next + interval).max(Instant::now());
+            // A slow sample, as of thousands of logs, is followed by a pause, so that samples don't keep a core busy.
+            next = (next + interval).max(Instant::now() + took.min(interval));
         }
     };
     let started = thread::Builder::new().name("sampler".to_owned()).spawn(sampling);

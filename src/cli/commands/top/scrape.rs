@@ -6,8 +6,18 @@ use std::time::Instant;
 use serde::Deserialize;
 
 use super::latency::{Bucket, Buckets};
+use super::logs::{LogState, topic_of};
 use super::sample::{Counters, Disk, Health, RegistrySize, Sample, ServerMetrics};
 use crate::log::LogName;
+
+const COUNTERS: [&str; 4] = [
+    "proglog_append_records_total",
+    "proglog_append_bytes_total",
+    "proglog_read_records_total",
+    "proglog_read_bytes_total",
+];
+
+const REJECTS_APPENDS: &str = "appends are rejected; the server's log and /readyz say why";
 
 /// The values of a server's metrics, by series: the name with its labels, as the server writes it.
 #[derive(Debug)]
@@ -56,6 +66,62 @@ impl MetricValues<'_> {
         self
     }
 
+    /// Puts the server's totals in the place of the default log's counters. Before version 0.1.8, most are missing, and
+    /// the series of the logs are added up.
+    pub(super) fn of_all_logs(mut self) -> Self {
+        for series in COUNTERS {
+            let total = self.value(&series.replacen("proglog", "proglog_server", 1));
+            let sum =
+                || Some(self.value(series)? + self.of_named(series).map(|it| it.1).sum::<f64>());
+            if let Some(total) = total.or_else(sum) {
+                self.0.insert(series, total);
+            }
+        }
+        self
+    }
+
+    /// The logs that have series of their own, and whether these are all.
+    pub(super) fn logs(&self) -> (Vec<LogState>, bool) {
+        let state = |name: &str, label: &str| {
+            let count = |series: &str| self.count(&format!("proglog_{series}{label}")).unwrap_or(0);
+            LogState {
+                name: name.to_owned(),
+                append_offset: count("next_offset"),
+                segments: count("segments"),
+                bytes: count("store_bytes"),
+                problem: (count("writable") == 0).then(|| REJECTS_APPENDS.to_owned()),
+            }
+        };
+        let named = self.of_named("proglog_writable");
+        let mut logs =
+            Vec::from_iter(named.map(|(log, _)| state(log, &format!("{{log=\"{log}\"}}"))));
+        let are_all = logs.len() as u64 >= self.count("proglog_logs").unwrap_or(0);
+        logs.push(state(LogName::default().as_str(), ""));
+        (logs, are_all)
+    }
+
+    /// The counters for `append` or `read` of a topic, if each of its `n_logs` has series.
+    pub(super) fn of_topic(&self, what: &str, topic: &LogName, n_logs: usize) -> Option<Counters> {
+        if topic.is_default() {
+            return self.counted(what);
+        }
+        let sum = |unit: &str| {
+            let series = format!("proglog_{what}_{unit}_total");
+            let own = self.of_named(&series).filter(|(log, _)| topic_of(log) == topic.as_str());
+            let values = Vec::from_iter(own.map(|(_, value)| value as u64));
+            (values.len() == n_logs).then(|| values.iter().sum::<u64>())
+        };
+        Some(Counters { records: sum("records")?, bytes: sum("bytes") })
+    }
+
+    /// The values of a series by the names of their logs.
+    fn of_named<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, f64)> {
+        self.0.iter().filter_map(move |(series, value)| {
+            let log = series.strip_prefix(name)?.strip_prefix("{log=\"")?.strip_suffix("\"}")?;
+            Some((log, *value))
+        })
+    }
+
     pub(super) fn is_of_proglog(&self) -> bool {
         self.0.keys().any(|series| series.starts_with("proglog_build_info"))
     }
@@ -66,15 +132,18 @@ impl MetricValues<'_> {
             at: Instant::now(),
             address: None,
             health: self.health(about.as_ref())?,
-            lowest: self.count("proglog_lowest_offset")?,
-            next: self.count("proglog_next_offset")?,
+            offsets: Some((
+                self.count("proglog_lowest_offset")?,
+                self.count("proglog_next_offset")?,
+            )),
             committed: None,
             n_segments: self.count("proglog_segments")?,
             bytes: self.count("proglog_store_bytes")?,
-            appended: self.counted("append")?,
+            appended: Some(self.counted("append")?),
+            by_topic: None,
             disk: self.disk(),
             server: Some(ServerMetrics {
-                read: self.counted("read")?,
+                read: Some(self.counted("read")?),
                 append_latency: self.buckets("proglog_append_duration_seconds"),
                 fsync_latency: self.buckets("proglog_fsync_duration_seconds"),
                 read_latency: self.buckets("proglog_read_duration_seconds"),
@@ -87,8 +156,7 @@ impl MetricValues<'_> {
 
         let Some(about) = about else { return Some(sample) };
         Some(Sample {
-            lowest: about.lowest_offset,
-            next: about.next_offset,
+            offsets: Some((about.lowest_offset, about.next_offset)),
             committed: Some(about.committed_offset),
             n_segments: about.segments,
             bytes: about.bytes,
@@ -99,7 +167,7 @@ impl MetricValues<'_> {
     fn health(&self, about: Option<&LogDescription>) -> Option<Health> {
         let is_writable = self.value("proglog_writable")? > 0.0;
         let why = about.and_then(|about| about.refusal.as_ref()).map(|why| why.detail.clone());
-        let untold = || "appends are rejected; the server's log and /readyz say why".to_owned();
+        let untold = || REJECTS_APPENDS.to_owned();
         Some(Health::of_server((!is_writable).then(|| why.unwrap_or_else(untold))))
     }
 
@@ -129,7 +197,7 @@ impl MetricValues<'_> {
         self.0.get(series).copied()
     }
 
-    pub(super) fn count(&self, series: &str) -> Option<u64> {
+    fn count(&self, series: &str) -> Option<u64> {
         self.value(series).map(|value| value as u64)
     }
 
@@ -176,17 +244,17 @@ mod tests {
     fn what_a_server_renders_is_understood() {
         let metrics = metrics();
         let before = sample(&metrics, None);
-        assert_eq!((before.lowest, before.next, before.committed), (2, 9, None));
+        assert_eq!((before.offsets, before.committed), (Some((2, 9)), None));
         assert_eq!(before.disk.expect("a disk").high_ratio, Some(0.9));
         let mut appends = Appends::default();
         appends.note(3, 30, 200_000);
         metrics.log.appended(&appends);
         metrics.log.read(1, 10, Duration::from_micros(70));
         let after = sample(&metrics, None);
-        assert_eq!(after.appended, Counters { records: 3, bytes: Some(30) });
+        assert_eq!(after.appended, Some(Counters { records: 3, bytes: Some(30) }));
         let before = before.server.expect("metrics");
         let after = after.server.expect("metrics");
-        assert_eq!(after.read, Counters { records: 1, bytes: Some(10) });
+        assert_eq!(after.read, Some(Counters { records: 1, bytes: Some(10) }));
         let latency = after.append_latency.quantiles_since(&before.append_latency);
         let p50_s = latency.expect("one append").p50_s;
         assert!(p50_s > 0.000_1 && p50_s <= 0.000_25, "{p50_s}");
@@ -201,7 +269,7 @@ mod tests {
         let told = sample(&metrics(), Some(about));
         assert_eq!((told.health.word, told.health.is_good), ("read_only", false));
         assert_eq!(told.health.detail.as_deref(), Some("it is full"));
-        assert_eq!((told.next, told.committed, told.bytes), (10, Some(10), 77));
+        assert_eq!((told.offsets, told.committed, told.bytes), (Some((1, 10)), Some(10), 77));
         let untold = sample(&metrics(), None).health;
         assert!(untold.detail.is_some_and(|detail| detail.contains("/readyz")));
     }

@@ -3,17 +3,18 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use super::directory::DirectorySource;
+use super::directory::{DirectoryLogs, DirectorySource};
 use super::grpc::GrpcSource;
 use super::http::HttpSource;
-use super::sample::Sample;
+use super::logs::AppendCounts;
+use super::sample::{Counters, Look, Sample};
 use crate::cli::parsing::server_args::AuthArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::named_log;
+use crate::cli::reporting::suggestions::Scope;
 use crate::log::LogName;
 
-/// The log that is watched.
+/// The directory or the server that is watched.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum WatchTarget {
     Directory(PathBuf),
@@ -32,11 +33,19 @@ impl WatchTarget {
     }
 }
 
-/// Takes samples of the target.
-pub(super) enum SampleSource {
-    Directory(Box<DirectorySource>),
-    Http(HttpSource),
-    Grpc(GrpcSource),
+/// Takes samples of one log, of a topic, or of all logs.
+pub(super) struct SampleSource {
+    interface: Interface,
+    scope: Scope,
+    pub(super) counts: AppendCounts,
+}
+
+enum Interface {
+    Directory(Box<DirectorySource>, Box<DirectoryLogs>),
+    /// A topic in a directory.
+    Partitions(Box<DirectoryLogs>, LogName),
+    Http(Box<HttpSource>),
+    Grpc(Box<GrpcSource>),
 }
 
 impl fmt::Display for WatchTarget {
@@ -52,38 +61,53 @@ impl fmt::Display for WatchTarget {
 impl SampleSource {
     pub(super) fn open(
         target: &WatchTarget,
-        log: &LogName,
+        context: &Context,
         auth: &AuthArgs,
     ) -> Result<SampleSource, Failure> {
-        Ok(match target {
-            WatchTarget::Directory(dir) => {
-                SampleSource::Directory(Box::new(DirectorySource::open(dir)?))
-            }
+        let scope = context.scope.clone();
+        let logs = || Box::new(DirectoryLogs::new(&context.root));
+        let interface = match target {
+            WatchTarget::Directory(dir) => match &scope {
+                Scope::Topic(topic) => Interface::Partitions(logs(), topic.clone()),
+                _ => Interface::Directory(Box::new(DirectorySource::open(dir)?), logs()),
+            },
             WatchTarget::Http(address) => {
-                SampleSource::Http(HttpSource::new(address, log, &auth.config()?)?)
+                Interface::Http(Box::new(HttpSource::new(address, &scope, &auth.config()?)?))
             }
             WatchTarget::Grpc(address) => {
-                SampleSource::Grpc(GrpcSource::connect(address, log, auth.config()?)?)
+                let source = GrpcSource::connect(address, &context.log, auth.config()?)?;
+                Interface::Grpc(Box::new(source))
             }
-        })
-    }
-
-    /// The number of named logs that the user may see; 0 if that can't be found out.
-    pub(super) fn n_named(&mut self, context: &Context) -> u64 {
-        match self {
-            SampleSource::Directory(_) => named_log::n_others(context).ok(),
-            SampleSource::Http(source) => source.n_named(),
-            SampleSource::Grpc(source) => source.n_named(),
-        }
-        .unwrap_or(0)
+        };
+        Ok(SampleSource { interface, scope, counts: AppendCounts::default() })
     }
 
     /// Takes one sample.
     pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
-        match self {
-            SampleSource::Directory(source) => source.sample(),
-            SampleSource::Http(source) => source.sample(),
-            SampleSource::Grpc(source) => source.sample(),
+        let (mut sample, logs) = self.interface.look(&self.scope)?;
+        let Some(logs) = logs else { return Ok(sample) };
+        self.counts.add(&logs);
+
+        // A server's own count also covers the logs that the caller may not see.
+        if self.scope != Scope::Unnamed || sample.server.is_none() {
+            let bytes = sample.appended.and_then(|counters| counters.bytes);
+            sample.appended = Some(Counters { records: self.counts.total(), bytes });
+        }
+        if self.scope == Scope::Unnamed {
+            sample.by_topic = Some(self.counts.by_topic.clone());
+        }
+        Ok(sample)
+    }
+}
+
+impl Interface {
+    fn look(&mut self, scope: &Scope) -> Result<Look, Failure> {
+        match (self, scope) {
+            (Interface::Http(source), _) => source.sample(),
+            (Interface::Grpc(source), _) => source.look(scope),
+            (Interface::Partitions(logs, topic), _) => logs.sample_topic(topic),
+            (Interface::Directory(log, logs), Scope::Unnamed) => logs.sample_all(log),
+            (Interface::Directory(log, _), _) => Ok((log.sample()?, None)),
         }
     }
 }

@@ -8,6 +8,7 @@ use super::sample::Sample;
 use super::sampler::SampleResult;
 use super::source::WatchTarget;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::suggestions::Scope;
 use crate::text::time::now_us;
 
 /// The length of the history. No terminal has more columns.
@@ -17,8 +18,7 @@ const HISTORY: usize = 512;
 #[derive(Debug)]
 pub(super) struct View {
     pub(super) target: WatchTarget,
-    /// Follows the target in the title: the log, or that there are others.
-    pub(super) subtitle: String,
+    pub(super) scope: Scope,
     pub(super) interval: Duration,
     /// When the last sample was taken, in Unix microseconds.
     pub(super) at_us: u64,
@@ -33,10 +33,10 @@ pub(super) struct View {
 }
 
 impl View {
-    pub(super) fn new(target: WatchTarget, interval: Duration) -> View {
+    pub(super) fn new(target: WatchTarget, scope: Scope, interval: Duration) -> View {
         View {
             target,
-            subtitle: String::new(),
+            scope,
             interval,
             at_us: now_us(),
             sample: None,
@@ -93,12 +93,12 @@ pub(super) mod testing {
             at: Instant::now(),
             address: None,
             health: Health::good("open"),
-            lowest: 10,
-            next: 1_234_567,
+            offsets: Some((10, 1_234_567)),
             committed: None,
             n_segments: 3,
             bytes: 5 << 20,
-            appended: Counters { records: 1_234_567, bytes: Some(0) },
+            appended: Some(Counters { records: 1_234_567, bytes: Some(0) }),
+            by_topic: Some([].into()),
             disk: Some(Disk { used_ratio: 0.42, free_bytes: 7 << 30, high_ratio: None }),
             server: None,
         }
@@ -111,7 +111,7 @@ pub(super) mod testing {
             committed: Some(1_234_567),
             disk: Some(Disk { used_ratio: 0.42, free_bytes: 7 << 30, high_ratio: Some(0.95) }),
             server: Some(ServerMetrics {
-                read: Counters { records: 5, bytes: Some(50) },
+                read: Some(Counters { records: 5, bytes: Some(50) }),
                 append_latency: buckets.clone(),
                 fsync_latency: buckets.clone(),
                 read_latency: buckets,
@@ -128,9 +128,15 @@ pub(super) mod testing {
     pub(in super::super) fn later(before: &Sample) -> Sample {
         let mut now = before.clone();
         now.at += Duration::from_secs(1);
-        now.next += 500;
-        now.appended.records += 500;
-        now.appended.bytes = now.appended.bytes.map(|bytes| bytes + 1024 * 1024);
+        now.offsets = now.offsets.map(|(lowest, next)| (lowest, next + 500));
+        now.appended = now.appended.map(|Counters { records, bytes }| Counters {
+            records: records + 500,
+            bytes: bytes.map(|bytes| bytes + 1024 * 1024),
+        });
+        if let Some(by_topic) = &mut now.by_topic {
+            *by_topic.entry("clicks".to_owned()).or_default() += 100;
+            *by_topic.entry("orders".to_owned()).or_default() += 400;
+        }
         if let Some(server) = &mut now.server {
             server.append_latency = buckets(500);
         }
@@ -147,7 +153,7 @@ pub(super) mod testing {
             Some(_) => WatchTarget::Http("log.example:8080".to_owned()),
             None => WatchTarget::Directory("/var/lib/proglog".into()),
         };
-        let mut view = View::new(target, Duration::from_secs(1));
+        let mut view = View::new(target, Scope::Unnamed, Duration::from_secs(1));
         let next = later(&sample);
         view.take(Ok(sample));
         view.take(Ok(next));
