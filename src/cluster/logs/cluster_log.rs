@@ -13,6 +13,7 @@ use crate::cluster::requests::{change_router, peer_copy, truncation};
 use crate::log::node::replica::AppliedLog;
 use crate::log::{
     CommittedLog, Durability, FrameForm, Frames, Log, LogError, LogId, LogName, Offset,
+    StoredFeature,
 };
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
@@ -246,7 +247,9 @@ impl LocalCopy for ClusterLog {
         // A damaged stored batch or a lost part of a file has thousands of records, which would take a call each.
         let catalog = member.consensus.replica().catalog();
         let is_part_lost = matches!(error, ServiceError::Corrupt(found) if found.reason.is_loss());
-        if (catalog.has_compressed_batches || catalog.has_uncompressed_batches || is_part_lost)
+        if (catalog.uses(StoredFeature::CompressedBatches)
+            || catalog.uses(StoredFeature::UncompressedBatches)
+            || is_part_lost)
             && let Some((packs, outcomes)) = &own
             && let Some(chunk) =
                 peer_copy::scan_from_peer(member, self.log.id, rest, (packs, outcomes), limits)

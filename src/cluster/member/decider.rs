@@ -28,7 +28,7 @@ use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::node::replica::{Command, Extent, Replica, Round};
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerTable};
-use crate::log::{Catalog, LogError, LogId, Offset, check_batch};
+use crate::log::{Catalog, LogError, LogId, Offset, StoredFeature, check_batch};
 use crate::service::{Append, Decision, LogRef, NewRecord, Records, ServiceError, TopicRules};
 
 /// The decisions of one leader, until one of its rounds fails.
@@ -175,7 +175,7 @@ impl Decider {
                 times: self.catalog.time_rules(name),
                 stores_batches: matches!(
                     &append.records,
-                    Records::Storable(it) if self.catalog.is_marked_for(it.summary().kind())
+                    Records::Storable(it) if self.catalog.uses(StoredFeature::of_batch(it.summary().kind()))
                 ),
             };
             let tail = self.tails.entry(*id).or_insert_with(|| Tail::applied(&self.replica, *id));

@@ -79,9 +79,9 @@ impl Request {
             }
             Request::Transaction { .. } => TRANSACTIONS_PROTOCOL,
             Request::Restore(RestoreStep::Cancel(_)) => {
-                protocol_of(StoredFeature::REPLACEMENTS.since)
+                protocol_of(StoredFeature::Replacements.since())
             }
-            Request::Restore(step) => protocol_of(step.feature().since),
+            Request::Restore(step) => protocol_of(step.feature().since()),
             Request::Append { log, append }
                 if log.0.is_default()
                     && append.producer.is_none_or(|(claim, _)| Producer { claim }.is_key()) =>
@@ -273,9 +273,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::SetBucket(_)
         | Change::SetEviction(..)
         | Change::DeleteRecords(..)
-        | Change::MarkCompressedBatches
-        | Change::MarkUncompressedBatches
-        | Change::MarkSmallBatches
+        | Change::Use(_)
         | Change::SetBaselines(_)
         | Change::ForgetAborts(..) => return None,
     })

@@ -13,7 +13,7 @@ use super::disk::{Claimant, Reservation, Space};
 use super::local_member::Member;
 use super::snapshot_fetch::{Source, blocking};
 use crate::log::node::replica::{Checkpoint, Extent, LogCopy, Replica};
-use crate::log::{Catalog, Frames, LogEntry, LogError, LogId, Offset};
+use crate::log::{Catalog, Frames, LogEntry, LogError, LogId, Offset, StoredFeature};
 use crate::wire::peers;
 
 /// How many logs are copied at a time. Each takes at least a round trip.
@@ -81,7 +81,7 @@ impl Member {
 
     /// Copies all logs. Returns the snapshot without the records that the cluster has removed meanwhile.
     async fn copy_all(&self, mut snapshot: Checkpoint, leader: u64) -> Result<Checkpoint, Status> {
-        let accepts_batches = snapshot.catalog.has_compressed_batches;
+        let accepts_batches = snapshot.catalog.uses(StoredFeature::CompressedBatches);
         let source = Source { peer: leader, next_index: snapshot.next_index(), accepts_batches };
         if source.next_index <= self.consensus.visible().borrow().next_index {
             return Ok(snapshot);

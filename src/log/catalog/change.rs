@@ -8,6 +8,7 @@ use super::bucket::{BucketState, Eviction};
 use super::cursor::{Cursor, CursorUpdate, Expected};
 use super::definition::{Definition, DefinitionChange};
 use super::entry::LogEntry;
+use super::feature::StoredFeature;
 use super::members::GENERATION_FLOOR;
 use super::settings::{LogSettings, SettingsChange};
 use super::successor::Successor;
@@ -77,12 +78,8 @@ pub(crate) enum Change {
     SetEviction(LogName, LogId, Eviction),
     /// Deletes the records of a log below an offset. They have to be durable.
     DeleteRecords(LogName, LogId, Offset),
-    /// Notes that logs may have compressed stored batches from now on, so that an older version doesn't open them.
-    MarkCompressedBatches,
-    /// The same for stored batches without compression, which need a newer version.
-    MarkUncompressedBatches,
-    /// Notes that logs may have uncompressed batches of less than 64 KiB. It also sets the mark for larger ones.
-    MarkSmallBatches,
+    /// Notes that logs may have this feature from now on, so that an older version doesn't open them.
+    Use(StoredFeature),
     /// Replaces the baselines of all logs. Packs have counts from the first such change on.
     SetBaselines(Baselines),
 }
@@ -146,9 +143,7 @@ pub(crate) enum Edit {
     SetBucket(Arc<BucketState>),
     SetEviction(LogName, Eviction),
     DeleteRecords(LogName, Offset),
-    MarkCompressedBatches,
-    MarkUncompressedBatches,
-    MarkSmallBatches,
+    Use(StoredFeature),
     SetBaselines(Baselines),
 }
 
@@ -172,9 +167,7 @@ impl Edit {
             | Edit::Replace(_)
             | Edit::SetGroup(..)
             | Edit::SetTransaction(..)
-            | Edit::MarkCompressedBatches
-            | Edit::MarkUncompressedBatches
-            | Edit::MarkSmallBatches
+            | Edit::Use(_)
             | Edit::SetBaselines(_)
             | Edit::SetBucket(_) => None,
         }
@@ -229,9 +222,7 @@ impl Change {
             | Change::Replace { .. }
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
-            | Change::MarkCompressedBatches
-            | Change::MarkUncompressedBatches
-            | Change::MarkSmallBatches
+            | Change::Use(_)
             | Change::SetBaselines(_)
             | Change::DeleteRecords(..)
             | Change::SetEviction(..) => Ok(()),

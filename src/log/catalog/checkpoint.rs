@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::baseline::Baselines;
 use super::codec::{self, repeated};
 use super::state::Catalog;
 use crate::log::base::format::item::{self, FileKind};
@@ -107,13 +106,7 @@ impl Checkpoint {
             codec::write_groups(message, 10, &self.catalog);
             codec::transactions::write_states(message, 11, &self.catalog);
             codec::write_bucket(message, 12, &self.catalog);
-            message.number(13, self.catalog.has_deleted_records.into());
-            message.number(14, self.catalog.had_foreign_cursors.into());
-            message.number(15, self.catalog.has_compressed_batches.into());
-            codec::write_baselines(message, 16, &self.catalog);
-            codec::write_staged(message, 17, &self.catalog);
-            message.number(18, self.catalog.has_uncompressed_batches.into());
-            message.number(19, self.catalog.has_small_batches.into());
+            codec::write_features(message, |flag| flag.checkpoint, 16, &self.catalog);
         })
     }
 
@@ -168,15 +161,8 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
         catalog: {
             let catalog = codec::read_groups(message, 10, catalog)?;
             let catalog = codec::transactions::read_states(message, 11, catalog)?;
-            let mut catalog = codec::read_bucket(message, 12, catalog)?;
-            catalog.has_deleted_records |= message.flag(13)?;
-            let mut catalog = codec::read_had_foreign(message, 14, catalog)?;
-            catalog.has_compressed_batches = message.flag(15)?;
-            catalog.baselines = message.message(16, Baselines::read)?;
-            let mut catalog = codec::read_staged(message, 17, catalog)?;
-            catalog.has_uncompressed_batches = message.flag(18)?;
-            catalog.has_small_batches = message.flag(19)?;
-            Arc::new(catalog)
+            let catalog = codec::read_bucket(message, 12, catalog)?;
+            Arc::new(codec::read_features(message, |flag| flag.checkpoint, 16, catalog)?)
         },
     };
 

@@ -15,6 +15,7 @@ use super::bucket::{BucketState, Eviction};
 use super::cursor::Cursor;
 use super::definition::Definition;
 use super::entry::LogEntry;
+use super::feature::{Flag, StoredFeature};
 use super::settings::{LogSettings, SettingKey, SettingsChange};
 use super::state::Catalog;
 use crate::log::base::format::batch_codec::BatchCodec;
@@ -50,26 +51,9 @@ const HAD_REPLACEMENTS_FIELD: u8 = 4;
 /// The field with the state of the server's bucket.
 const BUCKET_FIELD: u8 = 9;
 
-/// The field that says whether any log has ever had deleted records.
-const HAS_DELETED_FIELD: u8 = 10;
-
-/// The field that says whether any cursor has ever been foreign.
-const HAD_FOREIGN_FIELD: u8 = 11;
-
-/// The field that says whether any log may have compressed stored batches.
-const HAS_BATCHES_FIELD: u8 = 12;
-
-/// The field with the baselines, which also says that packs may have counts.
+/// The field with the baselines, which also says that packs may have counts. The next one has the staged logs, and
+/// also says that there have been some.
 const BASELINES_FIELD: u8 = 13;
-
-/// The field with the staged logs, which also says that there have been some.
-const STAGED_FIELD: u8 = 14;
-
-/// The field that says whether any log may have stored batches without compression.
-const HAS_UNCOMPRESSED_BATCHES_FIELD: u8 = 15;
-
-/// The field that says whether any log may have uncompressed batches of less than 64 KiB.
-const HAS_SMALL_BATCHES_FIELD: u8 = 16;
 
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
@@ -109,35 +93,62 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
         write_states(message, TRANSACTIONS_FIELD, catalog);
         write_bucket(message, BUCKET_FIELD, catalog);
-        message.number(HAS_DELETED_FIELD, catalog.has_deleted_records.into());
-        message.number(HAD_FOREIGN_FIELD, catalog.had_foreign_cursors.into());
-        message.number(HAS_BATCHES_FIELD, catalog.has_compressed_batches.into());
-        write_baselines(message, BASELINES_FIELD, catalog);
-        write_staged(message, STAGED_FIELD, catalog);
-        message.number(HAS_UNCOMPRESSED_BATCHES_FIELD, catalog.has_uncompressed_batches.into());
-        message.number(HAS_SMALL_BATCHES_FIELD, catalog.has_small_batches.into());
+        write_features(message, |flag| flag.catalog, BASELINES_FIELD, catalog);
     })
 }
 
-pub(super) fn write_baselines(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
+/// Writes the flags of the stored features. The baselines and the staged logs lie among them, in two adjacent fields.
+pub(super) fn write_features(
+    message: &mut MessageWriter,
+    field_of: fn(Flag) -> u8,
+    baselines_field: u8,
+    catalog: &Catalog,
+) {
+    catalog.features.write(message, field_of, ..baselines_field);
+    write_baselines(message, baselines_field, catalog);
+    write_staged(message, baselines_field + 1, catalog);
+    catalog.features.write(message, field_of, baselines_field..);
+}
+
+/// Adds what [`write_features`] has written to the catalog.
+pub(super) fn read_features(
+    message: &mut MessageReader<'_>,
+    field_of: fn(Flag) -> u8,
+    baselines_field: u8,
+    mut catalog: Catalog,
+) -> Result<Catalog, DecodeError> {
+    let flagged = catalog.features.read(message, field_of, ..baselines_field)?;
+    let foreign = StoredFeature::ForeignCursors;
+    if catalog.features.contains(foreign) && !flagged.contains(foreign) {
+        return Err(MALFORMED);
+    }
+
+    catalog.baselines = message.message(baselines_field, Baselines::read)?;
+    let mut catalog = read_staged(message, baselines_field + 1, catalog)?;
+    catalog.features.read(message, field_of, baselines_field..)?;
+    Ok(catalog)
+}
+
+fn write_baselines(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
     if let Some(baselines) = &catalog.baselines {
         message.bytes(field, &baselines.encode());
     }
 }
 
-pub(super) fn write_staged(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
-    if catalog.had_staged_logs {
+fn write_staged(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
+    if catalog.features.contains(StoredFeature::StagedLogs) {
+        let had_replacements = catalog.features.contains(StoredFeature::Replacements);
         message.message(field, |message| {
             for log in catalog.staged_logs() {
                 message.message(3, |message| write_log(message, log));
             }
-            message.number(HAD_REPLACEMENTS_FIELD, catalog.had_replacements.into());
+            message.number(HAD_REPLACEMENTS_FIELD, had_replacements.into());
         });
     }
 }
 
 /// Adds the staged logs in a field to the catalog.
-pub(super) fn read_staged(
+fn read_staged(
     message: &mut MessageReader<'_>,
     field: u8,
     mut catalog: Catalog,
@@ -153,8 +164,10 @@ pub(super) fn read_staged(
     if !is_valid {
         return Err(MALFORMED);
     }
-    catalog.had_staged_logs = true;
-    catalog.had_replacements = had_replacements;
+    catalog.features.insert(StoredFeature::StagedLogs);
+    if had_replacements {
+        catalog.features.insert(StoredFeature::Replacements);
+    }
     logs.into_iter().for_each(|log| catalog.put_staged(log));
     Some(catalog).filter(has_distinct_ids).ok_or(MALFORMED)
 }
@@ -172,20 +185,6 @@ pub(super) fn read_bucket(
     mut catalog: Catalog,
 ) -> Result<Catalog, DecodeError> {
     catalog.bucket = message.message(field, BucketState::read)?.map(Arc::new);
-    Ok(catalog)
-}
-
-/// Reads [`Catalog::had_foreign_cursors`], which has to be set if the catalog has such a cursor now.
-pub(super) fn read_had_foreign(
-    message: &mut MessageReader<'_>,
-    field: u8,
-    mut catalog: Catalog,
-) -> Result<Catalog, DecodeError> {
-    let is_set = message.flag(field)?;
-    if catalog.had_foreign_cursors && !is_set {
-        return Err(MALFORMED);
-    }
-    catalog.had_foreign_cursors = is_set;
     Ok(catalog)
 }
 
@@ -322,15 +321,8 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let mut catalog = read_groups(message, 5, catalog_of(logs, deleted)?)?;
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
         let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
-        let mut catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
-        catalog.has_deleted_records |= message.flag(HAS_DELETED_FIELD)?;
-        let mut catalog = read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)?;
-        catalog.has_compressed_batches = message.flag(HAS_BATCHES_FIELD)?;
-        catalog.baselines = message.message(BASELINES_FIELD, Baselines::read)?;
-        let mut catalog = read_staged(message, STAGED_FIELD, catalog)?;
-        catalog.has_uncompressed_batches = message.flag(HAS_UNCOMPRESSED_BATCHES_FIELD)?;
-        catalog.has_small_batches = message.flag(HAS_SMALL_BATCHES_FIELD)?;
-        Ok(catalog)
+        let catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
+        read_features(message, |flag| flag.catalog, BASELINES_FIELD, catalog)
     })
 }
 

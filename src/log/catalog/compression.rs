@@ -14,7 +14,6 @@ use super::state::Catalog;
 use super::status::LogSummary;
 use crate::log::base::format::batch_codec::BatchCodec;
 use crate::log::base::format::checksum;
-use crate::log::base::format::stored_batch::BatchKind;
 use crate::log::base::types::{LogId, LogName};
 
 /// The bits of a new log's id that are those of its name's checksum. A random id of an older version has them, too,
@@ -95,15 +94,6 @@ impl Catalog {
     /// The codec with which fetches of a log's topic are compressed. `None` if they aren't compressed.
     pub(crate) fn codec(&self, log: &LogName) -> Option<BatchCodec> {
         self.get(&log.topic_name()).ok()?.compression().codec
-    }
-
-    /// Whether the catalog has the mark that a stored batch of this kind needs.
-    pub(crate) const fn is_marked_for(&self, kind: BatchKind) -> bool {
-        match kind {
-            BatchKind::Compressed => self.has_compressed_batches,
-            BatchKind::LargeUncompressed => self.has_uncompressed_batches,
-            BatchKind::SmallUncompressed => self.has_small_batches,
-        }
     }
 
     /// Whether a log is stored compressed. Its own setting decides. Without one, the log is compressed if its topic's

@@ -15,7 +15,7 @@
 //! - `baseline`, `waiting`: the records that count less towards a size limit, or nothing yet
 //! - `hold`: how far a holding cursor keeps records
 //! - `successor`: a log that replaces a live one, and the cursors that it gets
-//! - `rollback`: what the previous release can't read
+//! - `release`, `feature`, `rollback`: what older releases can't read, and which of that is in use
 //!
 //! Invariants
 //! - A listed log has a directory with a segment: that is created first, and removed last.
@@ -31,6 +31,7 @@ mod compression;
 mod cursor;
 mod definition;
 mod entry;
+mod feature;
 mod file;
 mod folder;
 mod group_lag;
@@ -39,6 +40,7 @@ mod group_status;
 mod hold;
 pub(in crate::log) mod members;
 mod outcome_watch;
+mod release;
 mod retention;
 mod rollback;
 mod settings;
@@ -60,6 +62,7 @@ pub(crate) use compression::TopicCompression;
 pub use cursor::{Cursor, CursorUpdate, Expected};
 pub(crate) use definition::{Definition, DefinitionChange, TimeRules};
 pub use entry::LogEntry;
+pub(crate) use feature::StoredFeature;
 pub(crate) use file::{CatalogFile, Changed};
 pub(in crate::log) use folder::LogsFolder;
 pub(crate) use group_lag::GroupReader;
@@ -70,7 +73,7 @@ pub use group_status::{
 };
 pub(crate) use hold::{DEFAULT_HOLD_BYTES, counted_for_hold, held_before};
 pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
-pub(crate) use rollback::{Release, StoredFeature};
+pub(crate) use release::Release;
 pub use settings::LogSettings;
 pub(crate) use settings::{SettingKey, SettingsChange, max_segment_bytes};
 pub use state::Catalog;

@@ -26,6 +26,7 @@ use super::cursor::Cursor;
 use super::definition::Definition;
 use super::definition::TimeRules;
 use super::entry::LogEntry;
+use super::feature::{FeatureSet, StoredFeature};
 use super::members::GENERATION_FLOOR;
 use super::settings::LogSettings;
 use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
@@ -52,23 +53,10 @@ pub struct Catalog {
     pub(crate) cluster_id: Option<u64>,
     /// The state of the server's bucket, if it has ever written to one.
     pub(crate) bucket: Option<Arc<BucketState>>,
-    /// Whether any log has ever had a `deleted_to`. A WAL or a saved manifest may have it after that log is gone.
-    pub(super) has_deleted_records: bool,
-    /// Whether any cursor has ever been foreign. A WAL, a tail or a bucket may still have one that is gone from here.
-    pub(crate) had_foreign_cursors: bool,
-    /// Whether any log may have compressed stored batches. It is durable before the first one is written.
-    pub(crate) has_compressed_batches: bool,
-    /// The same for stored batches without compression.
-    pub(crate) has_uncompressed_batches: bool,
-    /// Whether any log may have uncompressed batches of less than 64 KiB. If this is set, so is
-    /// `has_uncompressed_batches`.
-    pub(crate) has_small_batches: bool,
+    /// The stored features that have ever been in use; see [`Catalog::uses`].
+    pub(in crate::log) features: FeatureSet,
     /// Set once packs may have counts, and never unset.
     pub(crate) baselines: Option<Baselines>,
-    /// Whether any log has ever been staged. A WAL may still have it after it is gone from here.
-    pub(crate) had_staged_logs: bool,
-    /// The same for logs that were staged to replace a live topic.
-    pub(crate) had_replacements: bool,
     /// The logs of the topics that are being restored; see `staging`.
     staged: RedBlackTreeMapSync<LogName, LogEntry>,
     /// With the default log.
@@ -102,14 +90,8 @@ impl Catalog {
         let mut catalog = Catalog {
             cluster_id: None,
             bucket: None,
-            has_deleted_records: false,
-            had_foreign_cursors: false,
-            has_compressed_batches: false,
-            has_uncompressed_batches: false,
-            has_small_batches: false,
+            features: FeatureSet::default(),
             baselines: None,
-            had_staged_logs: false,
-            had_replacements: false,
             staged: RedBlackTreeMapSync::new_sync(),
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
@@ -200,7 +182,7 @@ impl Catalog {
     /// See [`LogEntry::deleted_to`]. It is 0 for a log that doesn't exist.
     pub(crate) fn deleted_to(&self, name: &LogName) -> Offset {
         // Each fetch asks this for each of its partitions, and most catalogs have nothing to look up.
-        if !self.has_deleted_records {
+        if !self.features.contains(StoredFeature::ExactLogStart) {
             return Offset(0);
         }
         self.logs.get(name).map_or(Offset(0), |log| log.deleted_to)
@@ -237,8 +219,12 @@ impl Catalog {
     pub(in crate::log) fn put_entry(&mut self, log: LogEntry) {
         self.unlist_log(&log.name);
         self.n_bytes += log_bytes(&log);
-        self.has_deleted_records |= log.deleted_to > Offset(0);
-        self.had_foreign_cursors |= log.cursors().any(|cursor| cursor.is_foreign);
+        if log.deleted_to > Offset(0) {
+            self.features.insert(StoredFeature::ExactLogStart);
+        }
+        if log.cursors().any(|cursor| cursor.is_foreign) {
+            self.features.insert(StoredFeature::ForeignCursors);
+        }
         log.cursors().for_each(|cursor| self.index_cursor(&log.name, &cursor.name));
         log.cursors().for_each(|cursor| self.marks.add(&log.name, cursor));
         self.logs.insert_mut(log.name.clone(), log);
@@ -263,7 +249,7 @@ impl Catalog {
     pub(in crate::log) fn put_deleted_to(&mut self, name: &LogName, offset: Offset) {
         if let Some(log) = self.logs.get_mut(name) {
             log.deleted_to = log.deleted_to.max(offset);
-            self.has_deleted_records = true;
+            self.features.insert(StoredFeature::ExactLogStart);
         }
     }
 
@@ -287,7 +273,9 @@ impl Catalog {
 
     pub(in crate::log) fn put_cursor(&mut self, name: &LogName, cursor: Cursor) {
         let Some(log) = self.logs.get_mut(name) else { return };
-        self.had_foreign_cursors |= cursor.is_foreign;
+        if cursor.is_foreign {
+            self.features.insert(StoredFeature::ForeignCursors);
+        }
         let old = log.cursor(&cursor.name);
         if old.is_none_or(|old| old.is_group != cursor.is_group) {
             old.inspect(|old| self.marks.remove(name, old));
@@ -356,12 +344,7 @@ impl Catalog {
             Edit::SetGroup(name, state) => self.put_group(&name, state),
             Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
-            Edit::MarkCompressedBatches => self.has_compressed_batches = true,
-            Edit::MarkUncompressedBatches => self.has_uncompressed_batches = true,
-            Edit::MarkSmallBatches => {
-                self.has_uncompressed_batches = true;
-                self.has_small_batches = true;
-            }
+            Edit::Use(feature) => self.features.insert(feature),
             Edit::SetBaselines(baselines) => self.baselines = Some(baselines),
             Edit::SetBucket(state) => self.bucket = Some(state),
             Edit::SetEviction(log, eviction) => self.put_eviction(&log, eviction),

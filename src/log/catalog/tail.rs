@@ -13,6 +13,7 @@ use super::bucket::{BucketState, Eviction};
 use super::change::Edit;
 use super::codec::transactions::{read_number_edit, read_state, write_number_edit, write_state};
 use super::codec::{self, repeated};
+use super::feature::StoredFeature;
 use super::state::Catalog;
 use crate::log::base::format::item::{self, FileKind};
 use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
@@ -25,8 +26,6 @@ const TRANSACTION_FIELD: u8 = 15;
 const BASELINES_FIELD: u8 = 16;
 const STAGE_FIELD: u8 = 17;
 const PUBLISH_FIELD: u8 = 18;
-const UNCOMPRESSED_BATCHES_FIELD: u8 = 19;
-const SMALL_BATCHES_FIELD: u8 = 20;
 
 /// The fields of the edits that `topics restore --replace` makes.
 const UNSTAGE_FIELD: u8 = 21;
@@ -58,9 +57,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::SetBucket(state) => message.message(3, |message| state.write(message)),
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
-        Edit::MarkCompressedBatches => message.number(6, 1),
-        Edit::MarkUncompressedBatches => message.number(UNCOMPRESSED_BATCHES_FIELD, 1),
-        Edit::MarkSmallBatches => message.number(SMALL_BATCHES_FIELD, 1),
+        Edit::Use(feature) => message.number(feature.mark().tail, 1),
         Edit::Stage(log) => message.message(STAGE_FIELD, |it| codec::write_log(it, log)),
         Edit::Publish(log) => message.message(PUBLISH_FIELD, |it| codec::write_log(it, log)),
         Edit::SetBaselines(baselines) => message.bytes(BASELINES_FIELD, &baselines.encode()),
@@ -102,12 +99,6 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     if let Some(log) = message.message(PUBLISH_FIELD, codec::read_log)? {
         return Ok(Edit::Publish(Box::new(log)));
     }
-    if message.flag(UNCOMPRESSED_BATCHES_FIELD)? {
-        return Ok(Edit::MarkUncompressedBatches);
-    }
-    if message.flag(SMALL_BATCHES_FIELD)? {
-        return Ok(Edit::MarkSmallBatches);
-    }
 
     let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
     let log = message.bytes(2)?.map(text).transpose()?;
@@ -124,8 +115,8 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     if let Some(before) = message.optional_number(5)? {
         return Ok(Edit::DeleteRecords(log.ok_or(MALFORMED)?, Offset(before)));
     }
-    if message.flag(6)? {
-        return if log.is_none() { Ok(Edit::MarkCompressedBatches) } else { Err(MALFORMED) };
+    if let Some(feature) = StoredFeature::read_mark(message, |mark| mark.tail)? {
+        return if log.is_none() { Ok(Edit::Use(feature)) } else { Err(MALFORMED) };
     }
 
     let set = message.message(7, codec::read_cursor)?;

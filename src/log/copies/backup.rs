@@ -40,7 +40,7 @@ use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{
     DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
 };
-use crate::log::catalog::{Baselines, Catalog, LogEntry};
+use crate::log::catalog::{Baselines, Catalog, LogEntry, StoredFeature};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::copies::receiver::Receiver;
 use crate::log::handles::log_set::LogSet;
@@ -204,7 +204,10 @@ impl BackupDir {
     /// Makes the catalog say durably that logs have compressed batches. Call this before appending such a batch.
     pub(crate) fn mark_batches(&self) -> Result<(), LogError> {
         if !self.has_marked_batches.load(Ordering::Acquire) {
-            self.logs.catalog().file.update(|catalog| catalog.has_compressed_batches = true)?;
+            self.logs
+                .catalog()
+                .file
+                .update(|catalog| catalog.features.insert(StoredFeature::CompressedBatches))?;
             self.has_marked_batches.store(true, Ordering::Release);
         }
         Ok(())

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::log::base::types::{LogError, Offset, max_segment_age};
-use crate::log::catalog::{Catalog, LogEntry, LogSettings};
+use crate::log::catalog::{Catalog, LogEntry, LogSettings, StoredFeature};
 use crate::log::log::Log;
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::packing::options::PackOptions;
@@ -14,8 +14,8 @@ impl Catalog {
         let has_codec = |log: &LogEntry| log.definition.codec().is_some();
         PackLayout {
             has_counts: self.baselines.is_some()
-                || self.had_staged_logs
-                || self.has_uncompressed_batches,
+                || self.uses(StoredFeature::StagedLogs)
+                || self.uses(StoredFeature::UncompressedBatches),
             has_large_blocks: has_codec(log) || self.first_partition_of(log).is_some_and(has_codec),
         }
     }

@@ -40,7 +40,7 @@ pub(crate) trait Backend: Send + Sync {
 
     /// Whether a feature may be stored; see [`LogTable::may_write_formats_of`].
     fn may_store(&self, feature: StoredFeature) -> bool {
-        self.table().may_write_formats_of(feature.since)
+        self.table().may_write_formats_of(feature.since())
     }
 
     /// The retention of logs without settings of their own.

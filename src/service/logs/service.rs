@@ -192,9 +192,9 @@ impl Logs {
         let catalog = self.catalog_for(logs.into_iter()).await?;
         let mut bound = Vec::with_capacity(updates.len());
         for (name, id, mut update) in updates {
-            if update.is_foreign && !catalog.had_foreign_cursors {
+            if update.is_foreign && !catalog.uses(StoredFeature::ForeignCursors) {
                 // The first foreign cursor rules out a rollback.
-                update.is_foreign = self.backend.may_store(StoredFeature::FOREIGN_CURSORS);
+                update.is_foreign = self.backend.may_store(StoredFeature::ForeignCursors);
             }
             let id = find(&catalog, &name, id)?.id;
             bound.push((name, id, update));

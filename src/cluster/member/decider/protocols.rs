@@ -52,20 +52,9 @@ impl Decider {
             Change::SetBucket(_) if self.catalog.bucket.is_none() => {
                 self.require_protocol(BUCKET_PROTOCOL, "nothing is uploaded to the bucket")
             }
-            Change::MarkCompressedBatches => self.require_feature(
-                &StoredFeature::STORED_BATCHES,
-                "compressed batches are stored record by record",
-            ),
-            Change::MarkUncompressedBatches => self.require_feature(
-                &StoredFeature::UNCOMPRESSED_BATCHES,
-                "large uncompressed batches are stored record by record",
-            ),
-            Change::MarkSmallBatches => self.require_feature(
-                &StoredFeature::SMALL_BATCHES,
-                "uncompressed batches of less than 64 KiB are stored record by record",
-            ),
+            Change::Use(feature) => self.require_feature(*feature, feature.mark().waiting),
             Change::SetBaselines(_) if self.catalog.baselines.is_none() => self.require_feature(
-                &StoredFeature::COUNTS,
+                StoredFeature::Counts,
                 "packs count their own size towards size limits",
             ),
             _ => Ok(()),
@@ -75,10 +64,10 @@ impl Decider {
     /// Requires the protocol of the release that has introduced a feature.
     pub(super) fn require_feature(
         &mut self,
-        feature: &StoredFeature,
+        feature: StoredFeature,
         waiting: &str,
     ) -> Result<(), LogError> {
-        self.require_protocol(protocol_of(feature.since), waiting)
+        self.require_protocol(protocol_of(feature.since()), waiting)
     }
 
     /// Fails unless all members have reported this protocol. A warning then says what is `waiting` for them.

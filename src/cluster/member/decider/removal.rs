@@ -29,7 +29,7 @@ impl Decider {
         segments: &[SegmentInfo],
     ) -> Result<Outcome, LogError> {
         let waiting = "DeleteRecords removes only whole segments";
-        if self.require_feature(&StoredFeature::EXACT_LOG_START, waiting).is_err() {
+        if self.require_feature(StoredFeature::ExactLogStart, waiting).is_err() {
             return self.trim(log, before, segments);
         }
         let (name, id) = log;

@@ -9,7 +9,7 @@ impl Decider {
     pub(super) fn restore(&mut self, step: &RestoreStep) -> Result<(), LogError> {
         match step {
             RestoreStep::Begin(logs) => {
-                self.require_feature(&step.feature(), "topics can't be restored")?;
+                self.require_feature(step.feature(), "topics can't be restored")?;
                 let plan =
                     self.catalog.plan_staging(&RestoredLog::entries(logs), self.limits.max_logs)?;
                 self.change(&Change::All(plan)).map(drop)

@@ -5,6 +5,7 @@ use crate::log::base::types::{CatalogError, ConfigError, LogName, Offset};
 use crate::log::catalog::baseline::Baselines;
 use crate::log::catalog::bucket::Eviction;
 use crate::log::catalog::entry::LogEntry;
+use crate::log::catalog::feature::StoredFeature;
 
 /// Rejects a compacted log with evicted records. Compaction would purge delete markers whose values are in the bucket.
 pub(super) fn check_compaction(is_compacted: bool, eviction: Eviction) -> Result<(), CatalogError> {
@@ -62,6 +63,7 @@ impl Catalog {
     /// The baselines that a copy takes over, which make its packs have counts. Copies of uncompressed batches need
     /// counts at once, but a server stores its baselines only at its next check of retention.
     pub(crate) fn baselines_for_copies(&self) -> Option<Baselines> {
-        self.baselines.clone().or_else(|| self.has_uncompressed_batches.then(Baselines::default))
+        let has_batches = self.features.contains(StoredFeature::UncompressedBatches);
+        self.baselines.clone().or_else(|| has_batches.then(Baselines::default))
     }
 }

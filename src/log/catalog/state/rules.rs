@@ -75,9 +75,7 @@ impl Catalog {
                 self.find(name, Some(*id))?;
                 Edit::Number(name.clone(), NumberEdit::Forget(saved.clone()))
             }
-            Change::MarkCompressedBatches => Edit::MarkCompressedBatches,
-            Change::MarkUncompressedBatches => Edit::MarkUncompressedBatches,
-            Change::MarkSmallBatches => Edit::MarkSmallBatches,
+            Change::Use(feature) => Edit::Use(*feature),
             Change::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Change::SetEviction(name, id, eviction) => {

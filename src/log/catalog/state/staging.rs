@@ -12,6 +12,7 @@ use crate::log::base::types::{CatalogError, LogId, LogName};
 use crate::log::catalog::change::{Change, Edit};
 use crate::log::catalog::cursor::{Cursor, unix_micros};
 use crate::log::catalog::entry::LogEntry;
+use crate::log::catalog::feature::StoredFeature;
 
 impl Catalog {
     /// The staged logs, sorted by name.
@@ -241,8 +242,10 @@ impl Catalog {
     }
 
     pub(in crate::log) fn put_staged(&mut self, log: LogEntry) {
-        self.had_staged_logs = true;
-        self.had_replacements |= log.is_replacement;
+        self.features.insert(StoredFeature::StagedLogs);
+        if log.is_replacement {
+            self.features.insert(StoredFeature::Replacements);
+        }
         self.n_bytes += log_bytes(&log);
         self.unmark_deleted(log.id);
         self.staged.insert_mut(log.name.clone(), log);

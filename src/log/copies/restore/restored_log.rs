@@ -27,9 +27,9 @@ impl RestoredLog {
     /// The newest feature that staging these logs stores.
     pub(crate) fn feature(logs: &[RestoredLog]) -> StoredFeature {
         if logs.iter().any(|log| log.entry.is_replacement) {
-            StoredFeature::REPLACEMENTS
+            StoredFeature::Replacements
         } else {
-            StoredFeature::STAGED_LOGS
+            StoredFeature::StagedLogs
         }
     }
 

@@ -27,9 +27,9 @@ impl RestoreStep {
     pub(crate) fn feature(&self) -> StoredFeature {
         match self {
             RestoreStep::Begin(logs) => RestoredLog::feature(logs),
-            RestoreStep::Swap(_) => StoredFeature::REPLACEMENTS,
+            RestoreStep::Swap(_) => StoredFeature::Replacements,
             RestoreStep::Append(..) | RestoreStep::Publish(_) | RestoreStep::Cancel(_) => {
-                StoredFeature::STAGED_LOGS
+                StoredFeature::StagedLogs
             }
         }
     }

@@ -222,9 +222,7 @@ impl Replica {
             | Command::SetBucket(_)
             | Command::SetEviction(_)
             | Command::DeleteRecords(_)
-            | Command::MarkCompressedBatches
-            | Command::MarkUncompressedBatches
-            | Command::MarkSmallBatches
+            | Command::Use(_)
             | Command::SetBaselines(_)
             | Command::SetTransaction(..) => {}
         }

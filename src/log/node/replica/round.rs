@@ -14,7 +14,7 @@ use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
 use crate::log::catalog::codec::{self, repeated, transactions};
 use crate::log::catalog::{
     Baselines, BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogEntry,
-    LogSettings, TransactionState,
+    LogSettings, StoredFeature, TransactionState,
 };
 use crate::log::copies::restore::ChunkHead;
 use crate::log::single::transactions::NumberEdit;
@@ -56,12 +56,8 @@ pub(crate) enum Command<'a> {
     SetEviction(Eviction),
     /// Hides the records below this offset from readers. Unlike `Trim`, it changes no segment.
     DeleteRecords(Offset),
-    /// Notes that appends may have compressed stored batches from now on. It carries the default log's id.
-    MarkCompressedBatches,
-    /// The same for stored batches without compression.
-    MarkUncompressedBatches,
-    /// Notes that appends may have uncompressed batches of less than 64 KiB from now on.
-    MarkSmallBatches,
+    /// Notes that appends may have this feature from now on. It carries the default log's id.
+    Use(StoredFeature),
     /// Replaces the baselines of all logs. It carries the default log's id.
     SetBaselines(Baselines),
     /// Creates a staged log.
@@ -106,9 +102,7 @@ impl<'a> Round<'a> {
             Edit::SetBucket(state) => Command::SetBucket(state),
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
             Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
-            Edit::MarkCompressedBatches => Command::MarkCompressedBatches,
-            Edit::MarkUncompressedBatches => Command::MarkUncompressedBatches,
-            Edit::MarkSmallBatches => Command::MarkSmallBatches,
+            Edit::Use(feature) => Command::Use(feature),
             Edit::Stage(log) => Command::Stage(log),
             Edit::Publish(log) => Command::Publish(log),
             Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
@@ -174,9 +168,7 @@ impl<'a> Command<'a> {
             Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
             Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
-            Command::MarkCompressedBatches => Edit::MarkCompressedBatches,
-            Command::MarkUncompressedBatches => Edit::MarkUncompressedBatches,
-            Command::MarkSmallBatches => Edit::MarkSmallBatches,
+            Command::Use(feature) => Edit::Use(*feature),
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
             Command::Publish(log) => Edit::Publish(log.clone()),
@@ -232,9 +224,7 @@ impl<'a> Command<'a> {
                 message.message(14, |message| eviction.write(message))
             }
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
-            Command::MarkCompressedBatches => message.number(16, 1),
-            Command::MarkUncompressedBatches => message.number(21, 1),
-            Command::MarkSmallBatches => message.number(22, 1),
+            Command::Use(feature) => message.number(feature.mark().command, 1),
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
             Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
             Command::Publish(log) => message.message(19, |message| codec::write_log(message, log)),
@@ -279,17 +269,15 @@ impl<'a> Command<'a> {
                 .map(|state| Command::SetBucket(Arc::new(state))),
             message.message(14, Eviction::read)?.map(Command::SetEviction),
             message.optional_number(15)?.map(|before| Command::DeleteRecords(Offset(before))),
-            message.flag(16)?.then_some(Command::MarkCompressedBatches),
             message.message(17, Baselines::read)?.map(Command::SetBaselines),
             message.message(18, codec::read_log)?.map(|log| Command::Stage(Box::new(log))),
             message.message(19, codec::read_log)?.map(|log| Command::Publish(Box::new(log))),
             message.message(20, pack)?,
-            message.flag(21)?.then_some(Command::MarkUncompressedBatches),
-            message.flag(22)?.then_some(Command::MarkSmallBatches),
+            StoredFeature::read_mark(message, |mark| mark.command)?.map(Command::Use),
+            message.message(23, codec::read_logs)?.map(Command::Replace),
         ];
-        let replacement = message.message(23, codec::read_logs)?.map(Command::Replace);
 
-        let mut commands = fields.into_iter().flatten().chain(replacement);
+        let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {
             (Some(command), None) => Ok(command),
             (None, _) => Err(DecodeError::Newer),

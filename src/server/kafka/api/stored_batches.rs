@@ -38,7 +38,7 @@ pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
     };
     let may_store = call.broker.topics.compresses_fetches
         && !first.definition.time_rules().is_append_time
-        && backend.may_store(StoredFeature::STORED_BATCHES);
+        && backend.may_store(StoredFeature::CompressedBatches);
     if may_store { codecs } else { StoredCodecs::None }
 }
 
@@ -62,15 +62,7 @@ pub(super) fn wants_uncompressed(
     let is_topic_suitable = backend.cached_catalog().is_some_and(|catalog| {
         catalog.codec(partition).is_none() && !catalog.time_rules(partition).is_append_time
     });
-    is_topic_suitable && backend.may_store(feature_of(kind))
-}
-
-const fn feature_of(kind: BatchKind) -> StoredFeature {
-    match kind {
-        BatchKind::Compressed => StoredFeature::STORED_BATCHES,
-        BatchKind::LargeUncompressed => StoredFeature::UNCOMPRESSED_BATCHES,
-        BatchKind::SmallUncompressed => StoredFeature::SMALL_BATCHES,
-    }
+    is_topic_suitable && backend.may_store(StoredFeature::of_batch(kind))
 }
 
 /// Whether the log would take all these records unchanged. If not, they go the usual way, which names the record that
@@ -97,18 +89,14 @@ pub(super) fn fits(
 /// can't read them. Returns `false` if it can't say so yet.
 pub(super) async fn enable(call: &Call<'_>, kind: BatchKind) -> bool {
     let backend = &call.set.backend;
-    if backend.cached_catalog().is_some_and(|catalog| catalog.is_marked_for(kind))
+    let feature = StoredFeature::of_batch(kind);
+    if backend.cached_catalog().is_some_and(|catalog| catalog.uses(feature))
         && backend.is_catalog_durable()
     {
         return true;
     }
 
     let Some(term) = backend.leading_term() else { return false };
-    let mark = match kind {
-        BatchKind::Compressed => Change::MarkCompressedBatches,
-        BatchKind::LargeUncompressed => Change::MarkUncompressedBatches,
-        BatchKind::SmallUncompressed => Change::MarkSmallBatches,
-    };
     // The cause of a failure, such as a full disk or a lost quorum, is left for the append to report.
-    backend.commit_as_leader(term, mark).await.is_ok()
+    backend.commit_as_leader(term, Change::Use(feature)).await.is_ok()
 }

@@ -79,10 +79,10 @@ impl BaselineKeeper {
             _ => take(table, catalog, |log| self.limit_of(log)),
         };
         // The copies of uncompressed batches are packs, which are larger than their source.
-        let needs_counts = catalog.has_uncompressed_batches
+        let needs_counts = catalog.uses(StoredFeature::UncompressedBatches)
             || !baselines.is_empty()
             || self.needs_counts(table, catalog);
-        if needs_counts && table.may_write_formats_of(StoredFeature::COUNTS.since) {
+        if needs_counts && table.may_write_formats_of(StoredFeature::Counts.since()) {
             let legacy_limit = |log: &LogEntry| baselines.get(log.id)?.legacy_limit;
             let first =
                 if self.is_late { take(table, catalog, legacy_limit) } else { baselines.clone() };
@@ -211,7 +211,8 @@ fn take(
         let offsets = log.offsets();
         let is_evicted = offsets.start < log.first_local();
         // Only the catalog tells of stored batches without reading the log, and the bucket has all records in packs.
-        let may_have_others = is_packed && (catalog.has_compressed_batches || is_evicted);
+        let may_have_others =
+            is_packed && (catalog.uses(StoredFeature::CompressedBatches) || is_evicted);
         if !offsets.is_empty() && (may_have_others || has_packs(&*log)) {
             let n_bytes = if is_evicted { u64::MAX } else { Baseline::bytes_of(&log.segments()) };
             baselines.put(entry.id, Baseline { offsets, n_bytes, legacy_limit });

@@ -243,7 +243,7 @@ impl Backend for Direct {
     fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset> {
         Box::pin(async move {
             let slot = self.slot(&log.0, log.1).await?;
-            if self.may_store(StoredFeature::EXACT_LOG_START) {
+            if self.may_store(StoredFeature::ExactLogStart) {
                 self.with_slots(move |_| slot.delete_records(before)).await
             } else {
                 self.with_slots(move |_| slot.trim(before)).await

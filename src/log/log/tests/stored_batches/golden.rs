@@ -11,7 +11,7 @@ use crate::log::base::format::pack::{HEAD_BYTES, PackHead, split_frame};
 use crate::log::catalog::{Baseline, Baselines, Catalog, Checkpoint, Edit, codec, tail};
 use crate::log::node::replica::{Command, Round};
 use crate::log::node::wal::Boundary;
-use crate::log::{LogId, PackOptions, StoredFrame};
+use crate::log::{LogId, PackOptions, StoredFeature, StoredFrame};
 
 fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name)
@@ -62,22 +62,18 @@ fn stored_batches_expand_and_are_written_as_ever() {
 
 #[test]
 fn the_mark_is_written_and_read_as_ever() {
-    compare_everywhere("batch-mark", Edit::MarkCompressedBatches, Command::MarkCompressedBatches);
+    compare_mark("batch-mark", StoredFeature::CompressedBatches);
 }
 
 #[test]
 fn an_uncompressed_batch_and_its_mark_are_written_and_read_as_ever() {
-    compare_everywhere(
-        "plain-batch-mark",
-        Edit::MarkUncompressedBatches,
-        Command::MarkUncompressedBatches,
-    );
+    compare_mark("plain-batch-mark", StoredFeature::UncompressedBatches);
     compare_uncompressed_batch("plain-batch", 23);
 }
 
 #[test]
 fn a_small_uncompressed_batch_and_its_mark_are_written_and_read_as_ever() {
-    compare_everywhere("small-batch-mark", Edit::MarkSmallBatches, Command::MarkSmallBatches);
+    compare_mark("small-batch-mark", StoredFeature::SmallBatches);
     compare_uncompressed_batch("small-batch", 5);
 }
 
@@ -124,6 +120,10 @@ fn a_head_with_a_count_is_written_and_read_as_ever() {
     let bytes = heads.map(|head| head.encode()).concat();
     compare("pack-heads-with-counts", &bytes);
     assert!(bytes.chunks(HEAD_BYTES as usize).map(PackHead::decode).eq(heads.map(Ok)));
+}
+
+fn compare_mark(name: &str, feature: StoredFeature) {
+    compare_everywhere(name, Edit::Use(feature), Command::Use(feature));
 }
 
 /// Compares a change of the catalog in a round, in both parts of a catalog's file, and in a checkpoint.

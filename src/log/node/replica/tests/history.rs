@@ -185,9 +185,7 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
         Command::SetBucket(_) | Command::SetEviction(_) => unreachable!("the model has no bucket"),
         Command::DeleteRecords(_) => unreachable!("the model only trims"),
         Command::SetBaselines(_) => unreachable!("the model has no size limits"),
-        Command::MarkCompressedBatches
-        | Command::MarkUncompressedBatches
-        | Command::MarkSmallBatches => {
+        Command::Use(_) => {
             unreachable!("the model has no stored batches")
         }
         Command::Delete => drop(model.remove(&id)),

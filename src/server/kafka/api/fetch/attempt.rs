@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 use tokio::task::coop::consume_budget;
 
-use crate::log::{BatchCodec, LogId, Offset};
+use crate::log::{BatchCodec, LogId, Offset, StoredFeature};
 use crate::server::kafka::call::Call;
 use crate::server::kafka::compressions::Compressions;
 use crate::server::kafka::partition_read::{
@@ -95,7 +95,7 @@ impl Attempt {
             partitions: Arc::clone(partitions),
             topics,
             has_uncompressed_batches: catalog
-                .is_some_and(|catalog| catalog.has_uncompressed_batches),
+                .is_some_and(|catalog| catalog.uses(StoredFeature::UncompressedBatches)),
             min_bytes: fetch.min_bytes.max(0) as usize,
             requested_bytes,
             max_bytes: batch_bytes.min(MAX_BYTES).min(broker.response_budget.room()),

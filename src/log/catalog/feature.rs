@@ -1,0 +1,238 @@
+//! The stored features: what a disk or a bucket may have that older releases can't read.
+//!
+//! A new feature is a variant of [`StoredFeature`], and its row in `TABLE`.
+
+use std::ops::RangeBounds;
+
+use super::release::Release;
+use crate::log::base::format::message::{DecodeError, MessageReader, MessageWriter};
+use crate::log::base::format::stored_batch::BatchKind;
+
+/// Something on a disk or in a bucket that older releases can't read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StoredFeature {
+    /// A log has a `deleted_to`.
+    ExactLogStart,
+    ForeignCursors,
+    CompressedBatches,
+    UncompressedBatches,
+    /// Uncompressed batches of less than 64 KiB. Their use counts as one of `UncompressedBatches`, too.
+    SmallBatches,
+    /// Packs have counts. The catalog shows this by its baselines.
+    Counts,
+    /// The catalog shows this by its groups, so this is the only feature whose use can end.
+    ConsumerProtocol,
+    StagedLogs,
+    /// Logs that are staged to replace a live topic.
+    Replacements,
+}
+
+struct Row {
+    feature: StoredFeature,
+    /// The first release that can read the feature.
+    since: Release,
+    /// Describes its use. The text names no log, because every caller may see it.
+    obstacle: &'static str,
+    /// `None` if other fields of the catalog show the feature.
+    flag: Option<Flag>,
+    /// `None` unless the feature is put into use by `Change::Use`.
+    mark: Option<Mark>,
+}
+
+/// The fields that say that a feature is in use, in the catalog's first item and in a node's checkpoint.
+#[derive(Clone, Copy)]
+pub(super) struct Flag {
+    pub(super) catalog: u8,
+    pub(super) checkpoint: u8,
+}
+
+/// The change that puts a feature into use. It is durable before anything of that feature is written.
+#[derive(Clone, Copy)]
+pub(crate) struct Mark {
+    /// Its fields in the catalog's tail, and in a command of a round.
+    pub(in crate::log) tail: u8,
+    pub(in crate::log) command: u8,
+    /// What happens instead, while a node can't read the feature.
+    pub(crate) waiting: &'static str,
+}
+
+/// The rows are in the order of the variants, and their flags in the order of their fields.
+const TABLE: &[Row] = &[
+    Row {
+        feature: StoredFeature::ExactLogStart,
+        since: Release::V0_1_4,
+        obstacle: "DeleteRecords has set an exact log start offset",
+        flag: Some(Flag { catalog: 10, checkpoint: 13 }),
+        mark: None,
+    },
+    Row {
+        feature: StoredFeature::ForeignCursors,
+        since: Release::V0_1_4,
+        obstacle: "a cursor was set by a caller who may not use the group of its name",
+        flag: Some(Flag { catalog: 11, checkpoint: 14 }),
+        mark: None,
+    },
+    Row {
+        feature: StoredFeature::CompressedBatches,
+        since: Release::V0_1_4,
+        obstacle: "compressed batches are stored as their producers have sent them",
+        flag: Some(Flag { catalog: 12, checkpoint: 15 }),
+        mark: Some(Mark {
+            tail: 6,
+            command: 16,
+            waiting: "compressed batches are stored record by record",
+        }),
+    },
+    Row {
+        feature: StoredFeature::UncompressedBatches,
+        since: Release::V0_1_6,
+        obstacle: "large uncompressed batches are stored as their producers have sent them",
+        flag: Some(Flag { catalog: 15, checkpoint: 18 }),
+        mark: Some(Mark {
+            tail: 19,
+            command: 21,
+            waiting: "large uncompressed batches are stored record by record",
+        }),
+    },
+    Row {
+        feature: StoredFeature::SmallBatches,
+        since: Release::V0_1_7,
+        obstacle: "uncompressed batches of less than 64 KiB are stored as their producers have sent them",
+        flag: Some(Flag { catalog: 16, checkpoint: 19 }),
+        mark: Some(Mark {
+            tail: 20,
+            command: 22,
+            waiting: "uncompressed batches of less than 64 KiB are stored record by record",
+        }),
+    },
+    Row {
+        feature: StoredFeature::Counts,
+        since: Release::V0_1_5,
+        obstacle: "the catalog and new packs store what records count towards size limits",
+        flag: None,
+        mark: None,
+    },
+    Row {
+        feature: StoredFeature::ConsumerProtocol,
+        since: Release::V0_1_5,
+        obstacle: "a group has members with group.protocol=consumer, which have to stop first",
+        flag: None,
+        mark: None,
+    },
+    Row {
+        feature: StoredFeature::StagedLogs,
+        since: Release::V0_1_5,
+        obstacle: "`topics restore` has been used",
+        flag: None,
+        mark: None,
+    },
+    Row {
+        feature: StoredFeature::Replacements,
+        since: Release::V0_1_7,
+        obstacle: "`topics restore --replace` has been used",
+        flag: None,
+        mark: None,
+    },
+];
+
+impl StoredFeature {
+    pub(super) fn all() -> impl Iterator<Item = StoredFeature> {
+        TABLE.iter().map(|row| row.feature)
+    }
+
+    /// The feature that a stored batch of this kind needs.
+    pub(crate) const fn of_batch(kind: BatchKind) -> StoredFeature {
+        match kind {
+            BatchKind::Compressed => StoredFeature::CompressedBatches,
+            BatchKind::LargeUncompressed => StoredFeature::UncompressedBatches,
+            BatchKind::SmallUncompressed => StoredFeature::SmallBatches,
+        }
+    }
+
+    fn row(self) -> &'static Row {
+        let row = &TABLE[self as usize];
+        debug_assert_eq!(row.feature, self, "a feature would be stored as another one");
+        row
+    }
+
+    /// The first release that can read the feature.
+    pub(crate) fn since(self) -> Release {
+        self.row().since
+    }
+
+    pub(super) fn obstacle(self) -> &'static str {
+        self.row().obstacle
+    }
+
+    pub(crate) fn mark(self) -> Mark {
+        self.row().mark.expect("`Change::Use` names only features that have a mark")
+    }
+
+    /// Reads the mark that a message continues with, if there is one. `field_of` chooses the kind of message.
+    pub(in crate::log) fn read_mark(
+        message: &mut MessageReader<'_>,
+        field_of: fn(Mark) -> u8,
+    ) -> Result<Option<StoredFeature>, DecodeError> {
+        for row in TABLE {
+            if let Some(mark) = row.mark
+                && message.flag(field_of(mark))?
+            {
+                return Ok(Some(row.feature));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// The features that have ever been in use. None is removed, because a WAL, a tail or a bucket may still have what is
+/// gone from the catalog.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::log) struct FeatureSet(u32);
+
+impl FeatureSet {
+    pub(super) const fn contains(self, feature: StoredFeature) -> bool {
+        self.0 & (1 << feature as u32) != 0
+    }
+
+    pub(in crate::log) fn insert(&mut self, feature: StoredFeature) {
+        self.0 |= 1 << feature as u32;
+        if feature == StoredFeature::SmallBatches {
+            self.insert(StoredFeature::UncompressedBatches);
+        }
+    }
+
+    /// Writes the flags whose fields are in a range. `field_of` chooses the kind of file.
+    pub(super) fn write(
+        self,
+        message: &mut MessageWriter,
+        field_of: fn(Flag) -> u8,
+        fields: impl RangeBounds<u8>,
+    ) {
+        for (feature, field) in flags_in(field_of, fields) {
+            message.number(field, self.contains(feature).into());
+        }
+    }
+
+    /// Adds the features whose flags [`FeatureSet::write`] has set, and returns only those.
+    pub(super) fn read(
+        &mut self,
+        message: &mut MessageReader<'_>,
+        field_of: fn(Flag) -> u8,
+        fields: impl RangeBounds<u8>,
+    ) -> Result<FeatureSet, DecodeError> {
+        let mut flagged = FeatureSet::default();
+        for (feature, field) in flags_in(field_of, fields) {
+            flagged.0 |= u32::from(message.flag(field)?) << feature as u32;
+        }
+        self.0 |= flagged.0;
+        Ok(flagged)
+    }
+}
+
+fn flags_in(
+    field_of: fn(Flag) -> u8,
+    fields: impl RangeBounds<u8>,
+) -> impl Iterator<Item = (StoredFeature, u8)> {
+    let flags = TABLE.iter().filter_map(move |row| Some((row.feature, field_of(row.flag?))));
+    flags.filter(move |(_, field)| fields.contains(field))
+}
