@@ -6,6 +6,7 @@
 //!
 //! - `pass`: one pass over a directory or a server
 //! - `kafka`: one pass over a Kafka cluster
+//! - `restore`: brings topics from a directory into a running server
 //! - `session`: the options and the destination, which both kinds of pass share
 //! - `source`, `observer`: what the caller supplies
 //! - `outcome`: what a pass has changed, and which logs have failed
@@ -18,6 +19,8 @@ mod mismatch;
 mod observer;
 mod outcome;
 mod pass;
+#[cfg(feature = "program")]
+pub(crate) mod restore;
 mod session;
 mod source;
 #[cfg(test)]

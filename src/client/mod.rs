@@ -67,6 +67,7 @@ mod wrong_port;
 
 pub(crate) use address::authority;
 pub use appender::{Appender, PendingOffset};
+pub(crate) use backup::CatalogVersion;
 pub use calls::Client;
 pub use config::{AppenderConfig, ClientConfig, RetryConfig};
 pub(crate) use connection::LogCalls;

@@ -50,7 +50,7 @@ const LAYERS: [(&str, &[&str]); 20] = [
             "net",
         ],
     ),
-    ("backup", &["client", "service", "log", "text"]),
+    ("backup", &["client", "service", "wire", "decoding", "log", "text", "records"]),
     (
         "cli",
         &[

@@ -1,17 +1,13 @@
-//! `proglog topics restore`: brings topics from a directory into a running server. `log/copies/restore` has the steps.
-//!
-//! A dry run takes the same way as a real one. Only `transfer` differs: it verifies each chunk instead of sending it.
-//! `replace` is the way for topics that exist.
+//! `proglog topics restore`: brings topics from a directory into a running server. `backup/restore` is its engine.
 
 mod args;
 mod directory;
+mod engine;
 mod groups;
 mod hints;
 mod newer;
-mod plan;
-mod replace;
+mod replacement_report;
 mod report;
-mod transfer;
 mod uncopied;
 
 use std::collections::BTreeSet;
@@ -20,18 +16,19 @@ use std::io::Write;
 use serde_json::json;
 
 pub(super) use self::args::RestoreArgs;
-use self::directory::{SourceDir, restored};
-use self::newer::Newer;
-use self::plan::Plan;
+use self::directory::LockedDir;
+use self::engine::Progress;
+use self::hints::explain;
 use self::report::Report;
-use self::transfer::Transfer;
+use crate::backup::restore::{Newer, Plan, Replacement, Restore, SourceDir};
 use crate::bucket::BucketUrl;
-use crate::cli::commands::restore::removed;
+use crate::cli::commands::restore::removed::{self, Removed};
 use crate::cli::commands::restore::source::Choice;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
 use crate::cli::system::blocking_client::BlockingClient;
+use crate::log::copies::restore::source::SourceLog;
 use crate::log::{LogError, LogName};
 use crate::service::UPGRADE_NEEDED;
 use crate::text::words::named;
@@ -52,42 +49,100 @@ pub(super) fn run(
         includes_deleted: args.include_deleted,
         accepts_loss: args.accept_loss,
     };
-    let backup = SourceDir::open(args.backup_dir(), &choice, context)?;
-    let mut sources = backup.examine(&args.topics, &args.alterations())?;
-    let newer = Newer::open(args, &backup, &sources, context)?;
-    for topic in newer.iter().flat_map(|newer| &newer.topics) {
-        topic.add_counts(&mut sources);
-        topic.add_cursors(&mut sources);
-    }
+    let options = args.options();
+    let dir = LockedDir::open(args.backup_dir(), &choice, context)?;
+    let backup = dir.source()?;
+    let sources = dir.examine(&args.topics, &options.alterations)?;
+    let newer = newer::open(args, backup, &sources, context)?;
+    let newer = match &newer {
+        Some((dir, topics)) => Some(Newer { dir: dir.source()?, topics }),
+        None => None,
+    };
 
     let server = connect()?.0;
-    if args.replace && replace::is_needed(&server, &sources)? {
-        return replace::run(&server, &backup, sources, args, context, out);
-    }
-    let mut plan = Plan::check(&server, &restored(&sources), args)?;
-    let left_out = plan.leave_out_expired(&backup, &mut sources)?;
-    let removed = plan.find_removed(&backup, &sources)?;
-    removed::check(&removed, args.accept_loss)?;
-    sources.iter_mut().for_each(|source| groups::raise_to_start(&mut source.restored));
-    let n_bytes = sources.iter().map(|log| log.stored_bytes).sum::<u64>();
-    plan.check_room(&restored(&sources), n_bytes + newer.as_ref().map_or(0, Newer::stored_bytes))?;
-
-    let transfer = Transfer::begin(&mut plan, restored(&sources))?;
-    let logs = transfer.finish(&backup, &sources, newer.as_ref(), context)?;
-    uncopied::check(&plan, args, (&backup, &sources), newer.as_ref())?;
-    if plan.loses_records() {
-        groups::warn_of_retention(sources.iter().map(|log| (&log.restored.entry, log.end)));
-    }
-    let report = Report {
-        logs: &logs,
-        deleted: &backup.deleted,
-        removed: &removed,
-        left_out: &left_out,
-        is_dry_run: args.dry_run,
-        existing_topics: plan.existing_topics(),
-    };
     let place = Place::Server(server.client.address().to_owned());
-    Ok(report.print(&place, context, out)?)
+    let command = Command { args, dir: &dir, place, context };
+    let failed = |error| explain(error, args);
+    if args.replace && Replacement::is_needed(&server, &sources).map_err(failed)? {
+        command
+            .replace(Replacement::plan(&server, backup, &sources, &options).map_err(failed)?, out)
+    } else {
+        command
+            .restore(Restore::plan(&server, backup, sources, newer, &options).map_err(failed)?, out)
+    }
+}
+
+/// What it takes to carry out a planned run, and to report on it.
+struct Command<'a> {
+    args: &'a RestoreArgs,
+    dir: &'a LockedDir,
+    place: Place,
+    context: &'a Context,
+}
+
+impl Command<'_> {
+    fn restore(&self, mut run: Restore<'_>, out: &mut impl Write) -> anyhow::Result<()> {
+        let Command { args, dir, context, .. } = *self;
+        let removed = find_removed(&run.plan, dir.source()?, &run.sources)?;
+        removed::check(&removed, args.accept_loss)?;
+        let logs =
+            run.run(&Progress::new(context, args.dry_run)).map_err(|it| explain(it, args))?;
+
+        uncopied::check(&run.uncopied().map_err(Failure::from)?, args)?;
+        if run.plan.loses_records() {
+            groups::warn_of_retention(run.sources.iter().map(|log| (&log.restored.entry, log.end)));
+        }
+        let report = Report {
+            logs: &logs,
+            deleted: &dir.deleted,
+            removed: &removed,
+            left_out: &run.left_out,
+            is_dry_run: args.dry_run,
+            existing_topics: run.plan.existing_topics(),
+        };
+        Ok(report.print(&self.place, context, out)?)
+    }
+
+    fn replace(&self, mut run: Replacement<'_>, out: &mut impl Write) -> anyhow::Result<()> {
+        let Command { args, dir, context, .. } = *self;
+        let mut removed = Vec::new();
+        if let Some(plan) = &run.plan {
+            for topic in &run.topics {
+                removed.extend(find_removed(plan, dir.source()?, &topic.sources)?);
+            }
+        }
+        removed::check(&removed, args.accept_loss)?;
+        run.run(&Progress::new(context, args.dry_run)).map_err(|it| explain(it, args))?;
+
+        replacement_report::warn(&run);
+        let report = Report {
+            logs: &[],
+            deleted: &dir.deleted,
+            removed: &removed,
+            left_out: &run.left_out,
+            is_dry_run: args.dry_run,
+            existing_topics: &[],
+        };
+        Ok(replacement_report::print(&report, &run, &self.place, context, out)?)
+    }
+}
+
+/// The records that the restore brings back although the backup's source had removed them.
+fn find_removed(
+    plan: &Plan<'_>,
+    backup: SourceDir<'_>,
+    sources: &[SourceLog],
+) -> Result<Vec<Removed>, Failure> {
+    let starts = backup.read(|dir| dir.source_starts())?;
+    let find = |log: &SourceLog| {
+        let removed = Removed::among(&log.entry.name, log.offsets(), starts.get(&log.entry.id)?)?;
+        let mut limits = log.restored.entry.settings;
+        let retention = plan.retention_of(&limits);
+        limits.retain_age = retention.max_age;
+        limits.retain_bytes = retention.max_bytes;
+        Some(removed.under(limits, backup.reader, &log.entry))
+    };
+    Ok(sources.iter().filter_map(find).collect())
 }
 
 /// Drops the staged logs of the topics, if there are any.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::parser::ValueSource;
 use clap::{ArgGroup, ArgMatches, Args};
 
+use crate::backup::restore::Options;
 use crate::cli::commands::restore::source::parse_id;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::{Setting, age, retained_bytes};
@@ -120,7 +121,17 @@ impl RestoreArgs {
         self.from.as_deref().unwrap_or(Path::new(""))
     }
 
-    pub(super) fn alterations(&self) -> Alterations {
+    pub(super) fn options(&self) -> Options {
+        Options {
+            is_dry_run: self.dry_run,
+            accepts_loss: self.accept_loss,
+            partitioner: self.partitioner,
+            keeps_partitions: self.keep_partitions,
+            alterations: self.alterations(),
+        }
+    }
+
+    fn alterations(&self) -> Alterations {
         let mut settings = SettingsChange::default();
         settings[SettingKey::RetainAge] = self.retain_age.map(|setting| setting.0);
         settings[SettingKey::RetainBytes] = self.retain_bytes.map(|setting| setting.0);

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::hints::explain_source;
+use crate::backup::restore::{SourceDir, restored};
 use crate::backup::{BackupError, Source};
 use crate::cli::commands::restore::source::{self, Choice, Deleted};
 use crate::cli::parsing::settings::home;
@@ -13,9 +14,9 @@ use crate::cli::target::Target;
 use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::fs::DirLock;
-use crate::log::{CatalogReader, LogEntry, LogError, LogName, Offset};
+use crate::log::{CatalogReader, LogEntry, LogName, Offset};
 
-pub(super) struct SourceDir {
+pub(super) struct LockedDir {
     path: PathBuf,
     target: Target,
     pub(super) deleted: Vec<Deleted>,
@@ -23,32 +24,26 @@ pub(super) struct SourceDir {
     _lock: DirLock,
 }
 
-impl SourceDir {
+impl LockedDir {
     pub(super) fn open(
         path: &Path,
         choice: &Choice<'_>,
         context: &Context,
-    ) -> Result<SourceDir, Failure> {
+    ) -> Result<LockedDir, Failure> {
         let path = home::directory(path);
         let lock = lock(&path).map_err(|failure| explain_source(failure, &path))?;
         let (target, deleted) =
             source::open(&path, choice, context).map_err(|failure| failure.about(&path))?;
-        Ok(SourceDir { path, target, deleted, accepts_loss: choice.accepts_loss, _lock: lock })
+        Ok(LockedDir { path, target, deleted, accepts_loss: choice.accepts_loss, _lock: lock })
     }
 
-    /// Reads from the directory, and gives a failure the hints that suit a backup.
-    pub(super) fn read<'a, T>(
-        &'a self,
-        read: impl FnOnce(&'a CatalogReader) -> Result<T, LogError>,
-    ) -> Result<T, Failure> {
+    /// The directory as the engine reads it.
+    pub(super) fn source(&self) -> Result<SourceDir<'_>, Failure> {
         let Target::Directory(dir) = &self.target else {
             return Err(Failure::usage("the source isn't a directory"));
         };
-        dir.catalog().and_then(read).map_err(|error| self.explain(error.into()))
-    }
-
-    pub(super) fn explain(&self, failure: Failure) -> Failure {
-        explain_source(failure, &self.path)
+        let reader = dir.catalog().map_err(|error| explain_source(error.into(), &self.path))?;
+        Ok(SourceDir { path: &self.path, reader })
     }
 
     /// Finds all logs of the topics, and fails for any damage that opening them shows.
@@ -58,19 +53,20 @@ impl SourceDir {
         alterations: &Alterations,
     ) -> Result<Vec<SourceLog>, Failure> {
         let source = &self.target;
-        let failed = |error: BackupError| self.explain(Failure::from(&error));
-        let catalog = self.read(CatalogReader::load)?;
+        let failed = |error: BackupError| explain_source(Failure::from(&error), &self.path);
+        let backup = self.source()?;
+        let catalog = backup.read(CatalogReader::load)?;
         let mut logs = Vec::new();
         for topic in topics {
-            for entry in self.read(|_| Ok(catalog.topic(topic)?))? {
+            for entry in backup.read(|_| Ok(catalog.topic(topic)?))? {
                 let bounds = source.bounds_to_copy(entry, Offset(0)).map_err(failed)?;
                 let start = bounds.offsets.start;
                 bounds.damage.map_or_else(|| source.check_outcomes(entry), Err).map_err(failed)?;
                 self.check_keys(entry)?;
-                logs.push(self.read(|dir| SourceLog::new(dir, entry, start, alterations))?);
+                logs.push(backup.read(|dir| SourceLog::new(dir, entry, start, alterations))?);
             }
         }
-        self.read(|_| Ok(RestoredLog::validate_all(&restored(&logs))?))?;
+        backup.read(|_| Ok(RestoredLog::validate_all(&restored(&logs))?))?;
         Ok(logs)
     }
 
@@ -88,9 +84,4 @@ fn lock(path: &Path) -> Result<DirLock, Failure> {
     let lock = CatalogReader::open(path)?.lock()?;
     log_dir::check_complete(path)?;
     Ok(lock)
-}
-
-/// The logs as a server is going to publish them.
-pub(super) fn restored(logs: &[SourceLog]) -> Vec<RestoredLog> {
-    logs.iter().map(|log| log.restored.clone()).collect()
 }

@@ -1,19 +1,9 @@
-//! Keeps the groups of a restored topic from skipping records, and names those that still may.
+//! Names the groups of a restored topic that may skip records.
 
 use std::collections::BTreeSet;
 
-use crate::log::copies::restore::RestoredLog;
 use crate::log::{Cursor, LogEntry, Offset};
 use crate::text::words::named_up_to;
-
-/// Raises the groups' offsets that lie below the log's start. A default consumer would jump from there to the end.
-pub(super) fn raise_to_start(log: &mut RestoredLog) {
-    let raised = |cursor: &Cursor| {
-        let lowest = if cursor.is_group { log.offsets.start } else { Offset(0) };
-        Cursor { offset: cursor.offset.max(lowest), ..cursor.clone() }
-    };
-    log.entry = log.entry.with_cursors(log.entry.cursors().map(raised));
-}
 
 /// Names the groups that have yet to read some of the backup's records, for a restore that exceeds the retention. Each
 /// log comes with the offset at which those records end.

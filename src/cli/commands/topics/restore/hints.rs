@@ -1,16 +1,129 @@
-//! The hints for the failures of `topics restore`.
+//! How the failures of `topics restore` end the program, and their hints.
 
 use std::path::Path;
 
 use super::RestoreArgs;
+use crate::backup::restore::RestoreError;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::log::{CatalogError, LogError};
+use crate::service::ServiceError;
 
 const STAYS_HIDDEN: &str = "unfinished topics stay hidden until you repeat this command, or run `proglog topics restore --cancel NAME`";
+const MEND_FIRST: &str = "mend that first, or restore the topic under another name with --as NAME";
+const OTHER_HISTORY: &str = "check --from and --server; or restore the backup under another name, with --as NAME in place of --replace";
+const NO_COMPACTION: &str = "add --no-compact to restore them, and to turn compaction off";
+const KEEP_COMPACTION: &str = "the backup has compacted these offsets, so turn the topic's compaction on and leave out \
+                               --no-compact, or restore beside the topic with --as";
+const REGISTER_AGAIN: &str = "save the response to `GET /schemas`, stop the producers, delete the topic and restore it; \
+                              then register the saved schemas again, which gives them their ids back";
+const ACCEPT_KEYS: &str = "add --accept-loss to restore the older records, and to accept that deleted keys may return with them";
+
+impl From<RestoreError> for Failure {
+    fn from(error: RestoreError) -> Failure {
+        let message = error.to_string();
+        let unmet = |code: &'static str| Failure::new(Exit::Precondition, code, &*message);
+        let raise = |flag: &str| {
+            format!(
+                "raise it with {flag}, which takes `unlimited`; --accept-loss never gives up live records"
+            )
+        };
+        match error {
+            RestoreError::Directory { error, dir } => explain_source(Failure::from(*error), &dir),
+            RestoreError::Read(error) => Failure::from(&error),
+            RestoreError::Step(error) => explain_server(Failure::from(&error)),
+            RestoreError::WouldReject(error) => explain_server(Failure::from(*error)),
+            RestoreError::Log(error) => explain_rule(*error),
+            RestoreError::LostChunks { expected, next } => {
+                Failure { hint: None, ..Failure::from(LogError::OffsetMismatch { expected, next }) }
+            }
+            RestoreError::LiveHole { topic, partition } => {
+                let missing = topic.partition(partition.cast_signed()).unwrap_or_default();
+                let hole = CatalogError::TopicHasHole { name: topic.to_string(), partition };
+                Failure::from(LogError::from(hole))
+                    .hint(format!("`proglog logs create {missing}` fills the hole"))
+            }
+            RestoreError::LiveProblem { .. } => {
+                Failure::new(Exit::Failed, "failed", message).hint(MEND_FIRST)
+            }
+            RestoreError::NotReadable { .. } => {
+                Failure::new(Exit::Failed, "permission_denied", message)
+                    .hint("ask for the permission `consume` on the topic")
+            }
+            RestoreError::ChangedHistory { .. } => {
+                Failure::new(Exit::NotInLog, "log_replaced", message)
+            }
+            RestoreError::ShorterThanBackup { .. } | RestoreError::OtherRecord { .. } => {
+                unmet("backup_mismatch").hint(OTHER_HISTORY)
+            }
+            RestoreError::OnlyCompacted { .. } => unmet("backup_mismatch").hint(NO_COMPACTION),
+            RestoreError::OtherSchema { .. } => unmet("backup_mismatch").hint(REGISTER_AGAIN),
+            RestoreError::RemovedMarkers { .. } => unmet("deleted_keys").hint(ACCEPT_KEYS),
+            RestoreError::MissedMarkers { .. } => unmet("deleted_keys"),
+            RestoreError::KeyRequired { .. } => unmet("key_required").hint("add --no-compact"),
+            RestoreError::BeyondSize { .. } => {
+                unmet("beyond_retention").hint(raise("--retain-bytes"))
+            }
+            RestoreError::BeyondAge { .. } => unmet("beyond_retention").hint(raise("--retain-age")),
+            RestoreError::CompactedCover { cause } => Failure::from(*cause).hint(KEEP_COMPACTION),
+            RestoreError::Unfinished { cause } => explain_unfinished(Failure::from(*cause)),
+            RestoreError::Unpublished { cause } => explain_unfinished(Failure::from(*cause))
+                .warn_if_unknown("`proglog topics list` shows whether the topics are restored"),
+            RestoreError::GivenUp { cause, is_cancelled } => {
+                explain_given_up(Failure::from(*cause), is_cancelled)
+            }
+        }
+    }
+}
+
+/// Like `Failure::from`, for an error that may be about a name which is taken.
+pub(super) fn explain(error: RestoreError, args: &RestoreArgs) -> Failure {
+    let has_begun = matches!(
+        error,
+        RestoreError::Unfinished { .. }
+            | RestoreError::Unpublished { .. }
+            | RestoreError::GivenUp { .. }
+    );
+    if has_begun { error.into() } else { explain_existing(error.into(), args) }
+}
+
+fn explain_rule(error: LogError) -> Failure {
+    let failure = Failure::from(&error);
+    match &error {
+        LogError::Catalog(CatalogError::NoSuchPartition { .. }) => {
+            failure.hint("leave out --keep-partitions")
+        }
+        LogError::Catalog(CatalogError::PartitionerMismatch { .. }) => {
+            failure.hint("name the partitioner of the topic's producers with --partitioner")
+        }
+        LogError::Catalog(CatalogError::RestoreTooLarge { .. }) => {
+            failure.hint(ServiceError::from(error).hint())
+        }
+        _ => failure,
+    }
+}
+
+/// Says what a replacement leaves that has failed after it had begun.
+fn explain_given_up(failure: Failure, is_cancelled: bool) -> Failure {
+    let failure = match &*failure.code {
+        "topic_exists" => failure.hint("somebody has cancelled the restore, or finished another one"),
+        "transaction_open" => failure.hint(
+            "stop the producers whose transactions `proglog transactions list` shows, or abort those",
+        ),
+        _ => failure,
+    };
+    let state = if is_cancelled {
+        "the topic has lost no record, and you can repeat this command"
+    } else {
+        "the topic has lost no record; repeat this command, or free the space of its unfinished copy with \
+         `proglog topics restore --cancel NAME`"
+    };
+    add_hint(failure, state)
+}
 
 /// Adds a clause to the hint of a failure.
-pub(super) fn add_hint(failure: Failure, clause: &str) -> Failure {
+fn add_hint(failure: Failure, clause: &str) -> Failure {
     let hint = failure.hint.as_ref().map_or(clause.to_owned(), |hint| format!("{hint}; {clause}"));
     failure.hint(hint)
 }
@@ -40,13 +153,13 @@ pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
 }
 
 /// Adds what becomes of the topics if a run ends after it has begun.
-pub(super) fn explain_unfinished(failure: Failure) -> Failure {
+fn explain_unfinished(failure: Failure) -> Failure {
     let is_superseded = ["log_replaced", "no_such_topic", "topic_exists"].contains(&&*failure.code);
     if is_superseded { failure } else { add_hint(failure, STAYS_HIDDEN) }
 }
 
 /// Names a way that loses nothing, if a topic's name is taken.
-pub(super) fn explain_existing(failure: Failure, args: &RestoreArgs) -> Failure {
+fn explain_existing(failure: Failure, args: &RestoreArgs) -> Failure {
     if failure.code != "topic_exists" || args.new_name.is_some() {
         return failure;
     }
@@ -67,7 +180,7 @@ pub(super) fn explain_existing(failure: Failure, args: &RestoreArgs) -> Failure 
     ))
 }
 
-pub(super) fn explain_server(failure: Failure) -> Failure {
+fn explain_server(failure: Failure) -> Failure {
     let hint = match &*failure.code {
         "topic_exists" => "choose a name that is free",
         "group_active" => {

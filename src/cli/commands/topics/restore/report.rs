@@ -5,8 +5,7 @@ use std::io::{self, Write};
 
 use serde_json::{Value, json};
 
-use super::plan::LeftOut;
-use super::transfer::Sent;
+use crate::backup::restore::{LeftOut, Sent};
 use crate::cli::commands::restore::removed::Removed;
 use crate::cli::commands::restore::source::Deleted;
 use crate::cli::reporting::context::Context;

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use super::super::plan::Plan;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::restore::error::RestoreError;
+use crate::backup::restore::plan::Plan;
 use crate::log::{INDEX_ENTRY_BYTES, LogEntry, LogName, LogSettings, RecordRef};
-use crate::text::time::{exact_duration, now_us};
-use crate::text::words::exact_bytes;
+use crate::text::time::now_us;
 
 /// The limits of a new log that the live records in it didn't have before.
 pub(super) struct NewLimits {
@@ -43,32 +41,22 @@ impl NewLimits {
     }
 
     /// Fails unless the new log keeps this live record, and those before it.
-    pub(super) fn admit(&mut self, record: &RecordRef<'_>) -> Result<(), Failure> {
-        let log = &self.log;
+    pub(super) fn admit(&mut self, record: &RecordRef<'_>) -> Result<(), RestoreError> {
         if self.needs_keys && record.key.is_none() {
-            let message = format!("{log} would be compacted, but a live record has no key");
-            return Err(
-                Failure::new(Exit::Precondition, "key_required", message).hint("add --no-compact")
-            );
+            return Err(RestoreError::KeyRequired { log: self.log.clone() });
         }
 
         self.n_bytes += record.frame_bytes + INDEX_ENTRY_BYTES;
         let age =
             Duration::from_micros(self.now_us.saturating_sub(record.timestamp_us.unwrap_or(0)));
         // A size limit promises to keep only seven eighths of itself.
-        let (limit, flag) =
-            if let Some(max) = self.max_bytes.filter(|max| self.n_bytes > max - max / 8) {
-                (exact_bytes(max), "--retain-bytes")
-            } else if let Some(max) = self.max_age.filter(|max| age > *max) {
-                (exact_duration(max), "--retain-age")
-            } else {
-                return Ok(());
-            };
-        let message = format!("the limit of {limit} could remove live records from {log} at once");
-        let hint = format!(
-            "raise it with {flag}, which takes `unlimited`; --accept-loss never gives up live records"
-        );
-        Err(Failure::new(Exit::Precondition, "beyond_retention", message).hint(hint))
+        if let Some(max) = self.max_bytes.filter(|max| self.n_bytes > max - max / 8) {
+            return Err(RestoreError::BeyondSize { log: self.log.clone(), max });
+        }
+        match self.max_age.filter(|max| age > *max) {
+            Some(max) => Err(RestoreError::BeyondAge { log: self.log.clone(), max }),
+            None => Ok(()),
+        }
     }
 }
 

@@ -2,31 +2,26 @@
 
 use std::ops::Range;
 
-use futures_util::future::join;
-use indicatif::ProgressBar;
-
 use super::directory::SourceDir;
-use super::hints::{explain_server, explain_unfinished};
+use super::error::RestoreError;
 use super::newer::{Newer, NewerTopic, is_of};
 use super::plan::Plan;
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::progress;
-use crate::cli::system::blocking_client::BlockingClient;
+use super::server::Server;
+use crate::backup::observer::Observer;
+use crate::log::Offset;
 use crate::log::copies::restore::newer::{self, Place, Read, Tail};
 use crate::log::copies::restore::source::{SourceLog, Tally};
 use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
 use crate::log::node::replica::Extent;
-use crate::log::{LogError, Offset};
 use crate::text::words::counted;
 use crate::wire::v1::RestoreChunk;
 
 /// A log of the restore, and what it has got.
-pub(super) struct Sent {
-    pub(super) log: RestoredLog,
-    pub(super) tally: Tally,
+pub(crate) struct Sent {
+    pub(crate) log: RestoredLog,
+    pub(crate) tally: Tally,
     /// The number of its records that come from `--append-from`, or from the live topic.
-    pub(super) n_newer: u64,
+    pub(crate) n_newer: u64,
     /// In a dry run: how far the server's log would be.
     extent: Extent,
 }
@@ -34,7 +29,7 @@ pub(super) struct Sent {
 /// Where the chunks go.
 #[derive(Clone, Copy)]
 pub(super) enum Destination<'a> {
-    Server(&'a BlockingClient),
+    Server(&'a dyn Server),
     DryRun { max_record_bytes: u64 },
 }
 
@@ -49,7 +44,7 @@ impl<'a> Transfer<'a> {
     pub(super) fn begin(
         plan: &mut Plan<'a>,
         mut logs: Vec<RestoredLog>,
-    ) -> Result<Transfer<'a>, Failure> {
+    ) -> Result<Transfer<'a>, RestoreError> {
         let (destination, server_limit) = match plan.of_dry_run() {
             Some(checked) => {
                 let max_record_bytes = checked.max_record_bytes;
@@ -65,19 +60,19 @@ impl<'a> Transfer<'a> {
     /// Delivers all records, and publishes the topics.
     pub(super) fn finish(
         mut self,
-        backup: &SourceDir,
+        backup: SourceDir<'_>,
         sources: &[SourceLog],
-        newer: Option<&Newer>,
-        context: &Context,
-    ) -> Result<Vec<Sent>, Failure> {
-        let delivered = self.deliver_all(backup, sources, newer, context);
+        newer: Option<Newer<'_>>,
+        observer: &dyn Observer,
+    ) -> Result<Vec<Sent>, RestoreError> {
+        observer.begin_progress(sources.iter().map(|log| log.end.since(log.offsets().start)).sum());
+        let delivered = self.deliver_all(backup, sources, newer, observer);
+        observer.end_progress();
         if let Destination::Server(server) = self.destination {
-            delivered.map_err(explain_unfinished)?;
+            delivered.map_err(|cause| RestoreError::Unfinished { cause: Box::new(cause) })?;
             let logs = Vec::from_iter(self.logs.iter().map(|sent| sent.log.clone()));
-            let unknown = "`proglog topics list` shows whether the topics are restored";
-            let published =
-                server.call(server.client.publish_restore(&logs)).map_err(explain_server);
-            published.map_err(|failure| explain_unfinished(failure).warn_if_unknown(unknown))?;
+            let published = server.publish_restore(&logs).map_err(RestoreError::Step);
+            published.map_err(|cause| RestoreError::Unpublished { cause: Box::new(cause) })?;
         } else {
             delivered?;
         }
@@ -86,16 +81,14 @@ impl<'a> Transfer<'a> {
 
     fn deliver_all(
         &mut self,
-        backup: &SourceDir,
+        backup: SourceDir<'_>,
         sources: &[SourceLog],
-        newer: Option<&Newer>,
-        context: &Context,
-    ) -> Result<(), Failure> {
+        newer: Option<Newer<'_>>,
+        observer: &dyn Observer,
+    ) -> Result<(), RestoreError> {
         let destination = self.destination;
-        let n_offsets = sources.iter().map(|log| log.end.since(log.offsets().start)).sum();
-        let bar = destination.progress(context, n_offsets);
         for (source, sent) in sources.iter().zip(&mut self.logs) {
-            destination.deliver_log(backup, source, self.server_limit, sent, &bar)?;
+            destination.deliver_log(backup, source, self.server_limit, sent, observer)?;
         }
         if let Some(Newer { dir, topics }) = newer {
             for topic in topics {
@@ -104,35 +97,29 @@ impl<'a> Transfer<'a> {
                 destination.append_newer(dir, topic, logs.map(|(_, sent)| sent).collect())?;
             }
         }
-        bar.finish_and_clear();
         Ok(())
     }
 }
 
 impl Destination<'_> {
-    pub(super) fn progress(self, context: &Context, n_offsets: u64) -> ProgressBar {
-        let verb = match self {
-            Destination::Server(_) => "restoring",
-            Destination::DryRun { .. } => "checking",
-        };
-        progress::of_records(context, verb, n_offsets)
-    }
-
     /// Delivers all chunks of a log. While one is in flight, the next one is read.
     pub(super) fn deliver_log(
         self,
-        backup: &SourceDir,
+        backup: SourceDir<'_>,
         source: &SourceLog,
         server_limit: Option<u64>,
         sent: &mut Sent,
-        bar: &ProgressBar,
-    ) -> Result<(), Failure> {
+        observer: &dyn Observer,
+    ) -> Result<(), RestoreError> {
         let mut reader = backup.read(|dir| source.open(dir, server_limit))?;
-        let n_done = bar.position();
+        let mut shown_to = source.offsets().start;
         let mut next = reader.chunk_at(Offset(0));
-        while let Some((head, frames)) = next.map_err(|error| backup.explain(error.into()))? {
-            let (end, ahead) = self.deliver(sent, head, frames, || reader.chunk_at(head.end))?;
-            bar.set_position(n_done + end.min(source.end).since(source.offsets().start));
+        while let Some((head, frames)) = next.map_err(|error| backup.failed(error))? {
+            let mut ahead = Ok(None);
+            let end =
+                self.deliver(sent, head, frames, &mut || ahead = reader.chunk_at(head.end))?;
+            observer.add_progress(end.min(source.end).since(shown_to));
+            shown_to = shown_to.max(end);
             next = if end == head.end { ahead } else { reader.chunk_at(end) };
         }
         sent.tally = reader.tally;
@@ -140,25 +127,25 @@ impl Destination<'_> {
     }
 
     /// Delivers one chunk, and calls `meanwhile` while it is in flight. Returns where the log ends afterwards.
-    fn deliver<T>(
+    fn deliver(
         self,
         sent: &mut Sent,
         head: ChunkHead,
         frames: Vec<u8>,
-        meanwhile: impl FnOnce() -> T,
-    ) -> Result<(Offset, T), Failure> {
+        meanwhile: &mut dyn FnMut(),
+    ) -> Result<Offset, RestoreError> {
         match self {
             Destination::Server(server) => {
                 let chunk = RestoreChunk::of(&sent.log.entry.name, sent.log.entry.id, head, frames);
-                let sending = server.client.append_to_restore(&chunk);
-                let (end, result) = server.block_on(join(sending, async { meanwhile() }));
-                Ok((end.map_err(|error| explain_server(Failure::from(&error)))?, result))
+                server.append_to_restore(&chunk, meanwhile).map_err(RestoreError::Step)
             }
             Destination::DryRun { max_record_bytes } => {
-                let chunk = Chunk::new(head, frames).map_err(LogError::from)?;
+                let chunk = Chunk::new(head, frames)?;
                 let followed = chunk.follow(sent.extent, max_record_bytes);
-                sent.extent = followed.map_err(|error| explain_server(error.into()))?;
-                Ok((head.end, meanwhile()))
+                sent.extent =
+                    followed.map_err(|error| RestoreError::WouldReject(Box::new(error)))?;
+                meanwhile();
+                Ok(head.end)
             }
         }
     }
@@ -169,12 +156,10 @@ impl Destination<'_> {
         sent: &mut Sent,
         head: ChunkHead,
         frames: Vec<u8>,
-    ) -> Result<(), Failure> {
-        let (end, ()) = self.deliver(sent, head, frames, || ())?;
+    ) -> Result<(), RestoreError> {
+        let end = self.deliver(sent, head, frames, &mut || ())?;
         if end != head.end {
-            // A standalone server has crashed, and lost the records that it hadn't synced.
-            let lost = LogError::OffsetMismatch { expected: head.start, next: end };
-            return Err(Failure { hint: None, ..Failure::from(lost) });
+            return Err(RestoreError::LostChunks { expected: head.start, next: end });
         }
         sent.log.offsets.end = end;
         Ok(())
@@ -185,9 +170,9 @@ impl Destination<'_> {
         self,
         logs: &mut [&mut Sent],
         offsets: &[Range<Offset>],
-        read: &mut Read<'_, Failure>,
-        place: &mut Place<'_, Failure>,
-    ) -> Result<(), Failure> {
+        read: &mut Read<'_, RestoreError>,
+        place: &mut Place<'_, RestoreError>,
+    ) -> Result<(), RestoreError> {
         let tails = logs.iter().map(|sent| Tail::new(sent.log.offsets.end, sent.tally.newest_us));
         let mut tails = Vec::from_iter(tails);
         newer::append(offsets, &mut tails, read, place, &mut |number, head, frames| {
@@ -205,17 +190,17 @@ impl Destination<'_> {
     /// Appends the records of `--append-from` to the `logs` of the restored topic.
     fn append_newer(
         self,
-        dir: &SourceDir,
+        dir: SourceDir<'_>,
         topic: &NewerTopic,
         mut logs: Vec<&mut Sent>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RestoreError> {
         let mut readers = dir.read(|dir| {
             topic.logs.iter().map(|log| log.open(dir, None)).collect::<Result<Vec<_>, _>>()
         })?;
         self.append_behind(
             &mut logs,
             &Vec::from_iter(topic.logs.iter().map(SourceLog::offsets)),
-            &mut |number, range| readers[number].read(range).map_err(|it| dir.explain(it.into())),
+            &mut |number, range| readers[number].read(range).map_err(|it| dir.failed(it)),
             &mut |partition, record| topic.placement.place(partition, record.key),
         )?;
         logs[0].tally.n_undecided += readers.iter().map(|it| it.tally.n_undecided).sum::<u64>();

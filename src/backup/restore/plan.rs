@@ -1,20 +1,18 @@
 //! What a restore settles with the server before it sends anything: permissions, retention and disk space.
 
 use std::ops::Range;
-use std::thread;
 use std::time::{Duration, Instant};
 
-use super::RestoreArgs;
 use super::directory::SourceDir;
-use super::hints::{explain_existing, explain_server};
-use crate::cli::commands::restore::removed::Removed;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::system::blocking_client::BlockingClient;
+use super::error::{Rejection, RestoreError};
+use super::options::Options;
+use super::server::Server;
+use crate::client::ClientError;
 use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::retained::ServerRetention;
 use crate::log::copies::restore::source::SourceLog;
-use crate::log::{CatalogError, LogError, LogName, LogSettings, Offset};
-use crate::service::{Retention, ServiceError, UPGRADE_NEEDED};
+use crate::log::{CatalogError, LogName, LogSettings, Offset};
+use crate::service::Retention;
 use crate::text::time::now_us;
 use crate::text::words::named;
 use crate::wire::v1::{CheckRestoreResponse, RestoreDisk};
@@ -25,11 +23,11 @@ const ROOM_WAIT: Duration = Duration::from_secs(8);
 const ROOM_PAUSE: Duration = Duration::from_millis(500);
 
 /// The offsets of a log that aren't sent, because retention would remove their records at once.
-pub(super) type LeftOut = (LogName, Range<Offset>);
+pub(crate) type LeftOut = (LogName, Range<Offset>);
 
-pub(super) struct Plan<'a> {
-    pub(super) server: &'a BlockingClient,
-    args: &'a RestoreArgs,
+pub(crate) struct Plan<'a> {
+    pub(super) server: &'a dyn Server,
+    options: &'a Options,
     /// `None` if the server is too old to check a restore. It then makes its own checks when the restore begins.
     checked: Option<CheckRestoreResponse>,
     /// Whether the server has found records beyond its retention, and the user accepts their loss.
@@ -39,32 +37,31 @@ pub(super) struct Plan<'a> {
 impl<'a> Plan<'a> {
     /// Asks the server whether it would take these logs.
     pub(super) fn check(
-        server: &'a BlockingClient,
+        server: &'a dyn Server,
         logs: &[RestoredLog],
-        args: &'a RestoreArgs,
-    ) -> Result<Plan<'a>, Failure> {
-        let mut plan = Plan { server, args, checked: None, loses_records: false };
-        let check = |accepts_loss| server.call(server.client.check_restore(logs, accepts_loss));
-        let needs_check = args.dry_run || logs.iter().any(|log| log.entry.is_replacement);
+        options: &'a Options,
+    ) -> Result<Plan<'a>, RestoreError> {
+        let mut plan = Plan { server, options, checked: None, loses_records: false };
+        let check = |accepts_loss| server.check_restore(logs, accepts_loss);
+        let needs_check = options.is_dry_run || logs.iter().any(|log| log.entry.is_replacement);
         plan.checked = match plan.with_consent(check) {
-            Err(failure) if failure.code == UPGRADE_NEEDED && !needs_check => None,
+            Err(error) if error.is(Rejection::UpgradeNeeded) && !needs_check => None,
             checked => Some(checked?),
         };
         match plan.existing_topics().first() {
-            Some(name) if !args.dry_run => {
-                let exists = LogError::from(CatalogError::TopicExists { name: name.clone() });
-                Err(explain_existing(exists.into(), args))
+            Some(name) if !options.is_dry_run => {
+                Err(CatalogError::TopicExists { name: name.clone() }.into())
             }
             _ => Ok(plan),
         }
     }
 
-    pub(super) fn existing_topics(&self) -> &[String] {
+    pub(crate) fn existing_topics(&self) -> &[String] {
         self.checked.as_ref().map(|checked| &checked.existing_topics[..]).unwrap_or_default()
     }
 
     /// Whether retention is going to remove restored records at once.
-    pub(super) const fn loses_records(&self) -> bool {
+    pub(crate) const fn loses_records(&self) -> bool {
         self.loses_records
     }
 
@@ -75,36 +72,33 @@ impl<'a> Plan<'a> {
 
     /// What a dry run has to know of the server. `None` in a real run.
     pub(super) fn of_dry_run(&self) -> Option<&CheckRestoreResponse> {
-        if self.args.dry_run { self.checked.as_ref() } else { None }
+        if self.options.is_dry_run { self.checked.as_ref() } else { None }
     }
 
     /// Stages the logs, and gives them their new ids. Returns the server's own size limit.
-    pub(super) fn begin(&mut self, logs: &mut [RestoredLog]) -> Result<Option<u64>, Failure> {
+    pub(super) fn begin(&mut self, logs: &mut [RestoredLog]) -> Result<Option<u64>, RestoreError> {
         let server = self.server;
-        let begun = self.with_consent(|accepts_loss| {
-            server.call(server.client.begin_restore(&mut *logs, accepts_loss))
-        });
-        begun.map_err(|failure| explain_existing(failure, self.args))
+        self.with_consent(|accepts_loss| server.begin_restore(&mut *logs, accepts_loss))
     }
 
     /// Makes a call that fails for records beyond the server's retention, unless it accepts their loss.
     fn with_consent<T>(
         &mut self,
-        mut call: impl FnMut(bool) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
-        match call(self.loses_records) {
+        mut call: impl FnMut(bool) -> Result<T, ClientError>,
+    ) -> Result<T, RestoreError> {
+        match call(self.loses_records).map_err(RestoreError::Step) {
             // The flag may have been given for another reason, so the loss is never silent.
-            Err(failure) if self.args.accept_loss && failure.code == "beyond_retention" => {
-                tracing::warn!("{}; other partitions may lose records, too", failure.message);
+            Err(error) if self.options.accepts_loss && error.is(Rejection::BeyondRetention) => {
+                tracing::warn!("{error}; other partitions may lose records, too");
                 self.loses_records = true;
-                call(true).map_err(explain_server)
+                call(true).map_err(RestoreError::Step)
             }
-            result => result.map_err(explain_server),
+            result => result,
         }
     }
 
     /// The retention that the server applies to a log with these settings, as far as it has told.
-    pub(super) fn retention_of(&self, settings: &LogSettings) -> Retention {
+    pub(crate) fn retention_of(&self, settings: &LogSettings) -> Retention {
         let of_server = self.checked.as_ref().map(|checked| Retention {
             max_age: checked.retain_age_ms.map(Duration::from_millis),
             max_bytes: checked.retain_bytes,
@@ -115,9 +109,9 @@ impl<'a> Plan<'a> {
     /// Lets each log begin after the records that the server would remove at once, if their loss is accepted.
     pub(super) fn leave_out_expired(
         &self,
-        backup: &SourceDir,
+        backup: SourceDir<'_>,
         sources: &mut [SourceLog],
-    ) -> Result<Vec<LeftOut>, Failure> {
+    ) -> Result<Vec<LeftOut>, RestoreError> {
         let mut left_out = Vec::new();
         let Some(checked) = &self.checked else { return Ok(left_out) };
         if !self.loses_records {
@@ -142,31 +136,15 @@ impl<'a> Plan<'a> {
         Ok(left_out)
     }
 
-    /// The records that the restore brings back although the backup's source had removed them.
-    pub(super) fn find_removed(
-        &self,
-        backup: &SourceDir,
-        sources: &[SourceLog],
-    ) -> Result<Vec<Removed>, Failure> {
-        let starts = backup.read(|dir| dir.source_starts())?;
-        let dir = backup.read(Ok)?;
-        let find = |log: &SourceLog| {
-            let removed =
-                Removed::among(&log.entry.name, log.offsets(), starts.get(&log.entry.id)?)?;
-            let mut limits = log.restored.entry.settings;
-            let retention = self.retention_of(&limits);
-            limits.retain_age = retention.max_age;
-            limits.retain_bytes = retention.max_bytes;
-            Some(removed.under(limits, dir, &log.entry))
-        };
-        Ok(sources.iter().filter_map(find).collect())
-    }
-
     /// Fails unless the logs, which take `n_bytes`, fit on every disk. Topics that have their names don't count, unless
     /// the logs are their replacements.
-    pub(super) fn check_room(&self, logs: &[RestoredLog], n_bytes: u64) -> Result<(), Failure> {
+    pub(super) fn check_room(
+        &self,
+        logs: &[RestoredLog],
+        n_bytes: u64,
+    ) -> Result<(), RestoreError> {
         let Some(checked) = &self.checked else { return Ok(()) };
-        let mut unchecked = self.server.call(self.server.client.node_names()).unwrap_or_default();
+        let mut unchecked = self.server.node_names().unwrap_or_default();
         unchecked.retain(|name| checked.disks.iter().all(|disk| disk.node != *name));
         if let Some(nodes) = named("node", &unchecked) {
             tracing::warn!(
@@ -175,15 +153,12 @@ impl<'a> Plan<'a> {
         }
         let deadline = Instant::now() + ROOM_WAIT;
         let mut fits = check_disks(checked, n_bytes);
-        while fits.is_err() && !self.args.dry_run && Instant::now() < deadline {
-            thread::sleep(ROOM_PAUSE);
-            let checked = self.server.call(self.server.client.check_restore(logs, true));
-            fits = check_disks(&checked.map_err(explain_server)?, n_bytes);
+        while fits.is_err() && !self.options.is_dry_run && Instant::now() < deadline {
+            self.server.wait(ROOM_PAUSE);
+            let checked = self.server.check_restore(logs, true);
+            fits = check_disks(&checked.map_err(RestoreError::Step)?, n_bytes);
         }
-        fits.map_err(|error| {
-            let error = LogError::from(error);
-            Failure::from(&error).hint(ServiceError::from(error).hint())
-        })
+        Ok(fits?)
     }
 }
 

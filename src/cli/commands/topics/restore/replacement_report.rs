@@ -5,25 +5,26 @@ use std::io::{self, Write};
 
 use serde_json::{Value, json};
 
-use super::super::groups::{name_groups, warn_of_retention};
-use super::super::report::{Report, describe_topic, print_settings};
-use super::topic::Topic;
+use super::groups::{name_groups, warn_of_retention};
+use super::report::{Report, describe_topic, print_settings};
+use crate::backup::restore::{Replacement, Topic};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::place::Place;
-use crate::log::{Cursor, GroupSummary, LogEntry, Successor};
+use crate::log::{GroupSummary, LogEntry};
 use crate::text::printable::printable;
 use crate::text::words::{counted, named, offset_range};
 
 /// Prints what became of the topics, or what would.
 pub(super) fn print(
     report: &Report<'_>,
-    replaced: &[Topic<'_>],
-    unchanged: &[Topic<'_>],
+    run: &Replacement<'_>,
     place: &Place,
     context: &Context,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let mut document = report.document(&Vec::from_iter(replaced.iter().map(to_json)));
+    let Replacement { topics: replaced, unchanged, groups, .. } = run;
+    let mut document =
+        report.document(&Vec::from_iter(replaced.iter().map(|it| to_json(it, groups))));
     document["unchanged_topics"] = unchanged.iter().map(|it| it.name.as_str()).collect();
     document["compacted_records"] = json!({});
     for topic in replaced.iter().chain(unchanged).filter(|it| it.n_superseded > 0) {
@@ -59,7 +60,7 @@ pub(super) fn print(
         return Ok(());
     }
     for topic in replaced {
-        print_cursors(topic, out)?;
+        print_cursors(topic, groups, out)?;
         if report.is_dry_run {
             print_settings(&topic.logs, context, out)?;
         }
@@ -68,12 +69,13 @@ pub(super) fn print(
 }
 
 /// Warns of the records that are in neither place, and names the clients that need attention.
-pub(super) fn warn(topics: &[Topic<'_>], loses_records: bool) {
-    for topic in topics {
+pub(super) fn warn(run: &Replacement<'_>) {
+    let loses_records = run.plan.as_ref().is_some_and(|plan| plan.loses_records());
+    for topic in &run.topics {
         warn_of_missing(topic);
         warn_of_partitions(topic);
-        let successors = as_permitted(topic);
-        let entries = merged(topic);
+        let successors = topic.as_permitted(&run.groups);
+        let entries = topic.merged(&run.groups);
         let backed_up = successors.iter().flat_map(|log| log.entry.cursors());
         let backed_up = backed_up.filter(|cursor| !cursor.is_foreign);
         let backed_up = BTreeSet::from_iter(backed_up.map(|cursor| cursor.name.as_str()));
@@ -136,31 +138,6 @@ fn warn_of_missing(topic: &Topic<'_>) {
     }
 }
 
-/// The new logs with the cursors that the swap gives them, unless a consumer commits just before it.
-fn merged(topic: &Topic<'_>) -> Vec<LogEntry> {
-    let live = Vec::from_iter(topic.live.iter().map(|log| &log.listed));
-    let consumes = |group: &&GroupSummary| {
-        group.n_members > 0 && group.topics.iter().any(|it| it.topic == topic.name.as_str())
-    };
-    let consumers = Vec::from_iter(topic.groups.iter().filter(consumes).map(|it| it.name.as_str()));
-    Successor::merge_cursors(&as_permitted(topic), &live, &consumers)
-}
-
-/// The new logs as the server takes them. A plain cursor of the backup doesn't move a live group of the same name that
-/// the caller may not use, and such a group is missing from the caller's list.
-fn as_permitted(topic: &Topic<'_>) -> Vec<Successor> {
-    let usable = BTreeSet::from_iter(topic.groups.iter().map(|group| &group.name));
-    let marked = |cursor: &Cursor| Cursor {
-        is_foreign: cursor.is_foreign || !(cursor.is_group || usable.contains(&cursor.name)),
-        ..cursor.clone()
-    };
-    let mut successors = topic.successors();
-    for log in &mut successors {
-        log.entry = log.entry.with_cursors(log.entry.cursors().map(marked));
-    }
-    successors
-}
-
 fn describe(topic: &Topic<'_>) -> String {
     let n_live = topic.logs.iter().map(|sent| sent.n_newer).sum::<u64>();
     let n_records = topic.logs.iter().map(|sent| sent.tally.n_records).sum::<u64>();
@@ -173,8 +150,8 @@ fn describe(topic: &Topic<'_>) -> String {
     )
 }
 
-fn to_json(topic: &Topic<'_>) -> Value {
-    let entries = merged(topic);
+fn to_json(topic: &Topic<'_>, groups: &[GroupSummary]) -> Value {
+    let entries = topic.merged(groups);
     let cursors = entries.iter().flat_map(|log| log.cursors().map(move |cursor| (log, cursor)));
     let groups = entries.iter().flat_map(LogEntry::cursors).filter(|it| it.is_group);
     let groups = BTreeSet::from_iter(groups.map(|it| &it.name));
@@ -202,8 +179,12 @@ fn live_offset(topic: &Topic<'_>, log: &LogEntry, cursor: &str) -> Option<u64> {
 }
 
 /// Prints a line for each group and cursor, with its live and its new offsets.
-fn print_cursors(topic: &Topic<'_>, out: &mut impl Write) -> io::Result<()> {
-    let entries = merged(topic);
+fn print_cursors(
+    topic: &Topic<'_>,
+    groups: &[GroupSummary],
+    out: &mut impl Write,
+) -> io::Result<()> {
+    let entries = topic.merged(groups);
     let mut places = BTreeMap::<_, Vec<String>>::new();
     for (partition, log) in entries.iter().enumerate() {
         for cursor in log.cursors() {

@@ -5,9 +5,8 @@ use std::collections::HashMap;
 
 use serde::Deserialize;
 
-use super::super::directory::SourceDir;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::restore::directory::SourceDir;
+use crate::backup::restore::error::RestoreError;
 use crate::decoding::DEFAULT_TOPIC;
 use crate::log::copies::restore::live::records;
 use crate::log::copies::restore::source::SourceLog;
@@ -35,10 +34,10 @@ pub(super) struct SchemaIds {
 
 impl SchemaIds {
     pub(super) fn read(
-        backup: &SourceDir,
+        backup: SourceDir<'_>,
         source: &SourceLog,
         keeps_offsets: bool,
-    ) -> Result<SchemaIds, Failure> {
+    ) -> Result<SchemaIds, RestoreError> {
         let mut all = SchemaIds::default();
         if source.restored.entry.name.as_str() != DEFAULT_TOPIC {
             return Ok(all);
@@ -47,7 +46,7 @@ impl SchemaIds {
         let mut rest = source.offsets();
         while !rest.is_empty() {
             let chunk = reader.chunk_in(rest.clone());
-            let (head, frames) = chunk.map_err(|error| backup.explain(error.into()))?;
+            let (head, frames) = chunk.map_err(|error| backup.failed(error))?;
             for (record, _) in records(&frames) {
                 all.apply(&record);
             }
@@ -70,17 +69,11 @@ impl SchemaIds {
     }
 
     /// Fails if a live record would overwrite a version with another schema.
-    pub(super) fn admit(&mut self, record: &RecordRef<'_>) -> Result<(), Failure> {
+    pub(super) fn admit(&mut self, record: &RecordRef<'_>) -> Result<(), RestoreError> {
         if self.ids.is_empty() || record.offset < self.first_new {
             return Ok(());
         }
         let Some(Version { subject, version }) = self.apply(record) else { return Ok(()) };
-        let message = format!(
-            "version {version} of the subject {subject:?} has another schema in {DEFAULT_TOPIC} than in the backup, \
-             whose schema would be lost"
-        );
-        let hint = "save the response to `GET /schemas`, stop the producers, delete the topic and restore it; then \
-                    register the saved schemas again, which gives them their ids back";
-        Err(Failure::new(Exit::Precondition, "backup_mismatch", message).hint(hint))
+        Err(RestoreError::OtherSchema { subject, version })
     }
 }

@@ -4,49 +4,45 @@
 //! its offsets, partitions and settings, and the backup fills the offsets that it lacks. In the second, the backup is
 //! restored as it is, and the live records follow with new offsets.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
-use indicatif::ProgressBar;
-
-use super::super::RestoreArgs;
-use super::super::directory::SourceDir;
-use super::super::newer::Placement;
-use super::super::plan::Plan;
-use super::super::transfer::{Destination, Sent};
 use super::limits::NewLimits;
 use super::live::{self, LiveLog};
 use super::merging::{Step, merge_next};
 use super::schemas::SchemaIds;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::system::blocking_client::BlockingClient;
+use crate::backup::observer::Observer;
+use crate::backup::restore::directory::SourceDir;
+use crate::backup::restore::error::RestoreError;
+use crate::backup::restore::newer::Placement;
+use crate::backup::restore::options::Options;
+use crate::backup::restore::plan::Plan;
+use crate::backup::restore::server::Server;
+use crate::backup::restore::transfer::{Destination, Sent};
 use crate::log::copies::restore::live::{Merged, records};
 use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{ChunkHead, CopiedLog, RestoredLog};
-use crate::log::{Cursor, GroupSummary, LogEntry, LogError, LogName, Offset, Successor};
-use crate::text::words::counted;
+use crate::log::{Cursor, GroupSummary, LogEntry, LogName, Offset, Successor};
 
-pub(super) struct Topic<'a> {
-    pub(super) name: LogName,
-    backup: &'a SourceDir,
+pub(crate) struct Topic<'a> {
+    pub(crate) name: LogName,
+    backup: SourceDir<'a>,
     /// The backup's and the live topic's logs, by partition.
-    pub(super) sources: Vec<SourceLog>,
-    pub(super) live: Vec<LiveLog<'a>>,
+    pub(crate) sources: Vec<SourceLog>,
+    pub(crate) live: Vec<LiveLog<'a>>,
     relation: Relation,
-    /// All groups that the caller may use, as they were when the command began.
-    pub(super) groups: &'a [GroupSummary],
     /// The new logs, once they are staged. Each has an item in the next two lists.
-    pub(super) logs: Vec<Sent>,
+    pub(crate) logs: Vec<Sent>,
     first_live: Vec<Offset>,
     limits: Vec<NewLimits>,
     schema_ids: SchemaIds,
     server_limit: Option<u64>,
     /// The number of live offsets that are marked as lost, and that the new logs leave out.
-    pub(super) n_dropped_lost: u64,
+    pub(crate) n_dropped_lost: u64,
     /// The number of damaged offsets that stay empty, because they are compacted or aborted in the backup.
-    pub(super) n_emptied: u64,
+    pub(crate) n_emptied: u64,
     /// The number of the backup's records that compaction has removed from the live topic, and would remove again.
-    pub(super) n_superseded: u64,
+    pub(crate) n_superseded: u64,
 }
 
 enum Relation {
@@ -59,17 +55,16 @@ enum Relation {
 impl<'a> Topic<'a> {
     /// Finds out how the live topic relates to the backup's `sources`.
     pub(super) fn compare(
-        server: &'a BlockingClient,
-        backup: &'a SourceDir,
+        server: &'a dyn Server,
+        backup: SourceDir<'a>,
         mut sources: Vec<SourceLog>,
-        groups: &'a [GroupSummary],
-        args: &RestoreArgs,
-    ) -> Result<Topic<'a>, Failure> {
+        options: &Options,
+    ) -> Result<Topic<'a>, RestoreError> {
         let name = sources[0].entry.name.topic_name();
         let mut live = LiveLog::of_topic(server, &name)?;
         let relation = if continues(backup, &sources, &mut live)? {
             let entries = Vec::from_iter(live.iter().map(|log| &log.entry));
-            let entries = args.alterations().apply_to_live(&entries).map_err(LogError::from)?;
+            let entries = options.alterations.apply_to_live(&entries)?;
             fit_to_live(&mut sources, &live, &entries)?;
             if entries[0].settings.compact && !sources[0].entry.settings.compact {
                 tracing::warn!(
@@ -78,7 +73,8 @@ impl<'a> Topic<'a> {
             }
             Relation::Continues(entries)
         } else {
-            let placement = Placement::choose(args, backup, &Vec::from_iter(&sources), live.len())?;
+            let placement =
+                Placement::choose(options, backup, &Vec::from_iter(&sources), live.len())?;
             placement
                 .add_counts(&Vec::from_iter(live.iter().map(LiveLog::stored_bytes)), &mut sources);
             Relation::CreatedAgain(placement)
@@ -92,7 +88,6 @@ impl<'a> Topic<'a> {
             sources,
             live,
             relation,
-            groups,
             logs: Vec::new(),
             first_live: Vec::new(),
             limits: Vec::new(),
@@ -103,13 +98,13 @@ impl<'a> Topic<'a> {
         })
     }
 
-    pub(super) const fn keeps_offsets(&self) -> bool {
+    pub(crate) const fn keeps_offsets(&self) -> bool {
         matches!(self.relation, Relation::Continues(_))
     }
 
     /// Whether the backup has a record that the live topic lacks, or can mend its damage. This reads both up to the
     /// first such offset.
-    pub(super) fn lacks_records(&mut self) -> Result<bool, Failure> {
+    pub(super) fn lacks_records(&mut self) -> Result<bool, RestoreError> {
         if !self.keeps_offsets() {
             return Ok(true);
         }
@@ -135,19 +130,16 @@ impl<'a> Topic<'a> {
         // Each run of a backup copies the settings, so a compacted backup doesn't show that compaction is intended.
         self.n_superseded = n_superseded;
         if n_superseded > 0 && !self.sources[0].entry.settings.compact {
-            let message = format!(
-                "topic {} lacks only {} that compaction has removed since the backup, and would remove again",
-                self.name,
-                counted(n_superseded, "record")
-            );
-            let hint = "add --no-compact to restore them, and to turn compaction off";
-            return Err(Failure::new(Exit::Precondition, "backup_mismatch", message).hint(hint));
+            return Err(RestoreError::OnlyCompacted {
+                topic: self.name.clone(),
+                n_records: n_superseded,
+            });
         }
         Ok(false)
     }
 
     /// Fails if the live topic has removed delete markers that the backup never got.
-    pub(super) fn check_keys(&self, accepts_loss: bool) -> Result<(), Failure> {
+    pub(super) fn check_keys(&self, accepts_loss: bool) -> Result<(), RestoreError> {
         let is_compacted =
             |log: &SourceLog| log.entry.settings.compact || log.restored.entry.settings.compact;
         let may_revive = |log: &SourceLog| is_compacted(log) && !log.offsets().is_empty();
@@ -162,13 +154,9 @@ impl<'a> Topic<'a> {
         if !is_risky {
             return Ok(());
         }
-        let risk = format!(
-            "topic {}: the live topic has removed records that the backup never got, so deleted keys could return",
-            self.name
-        );
+        let risk = RestoreError::RemovedMarkers { topic: self.name.clone() };
         if !accepts_loss {
-            let hint = "add --accept-loss to restore the older records, and to accept that deleted keys may return with them";
-            return Err(Failure::new(Exit::Precondition, "deleted_keys", risk).hint(hint));
+            return Err(risk);
         }
         tracing::warn!("{risk}");
         Ok(())
@@ -241,12 +229,12 @@ impl<'a> Topic<'a> {
     pub(super) fn copy_start(
         &mut self,
         to: Destination<'_>,
-        bar: &ProgressBar,
-    ) -> Result<(), Failure> {
+        observer: &dyn Observer,
+    ) -> Result<(), RestoreError> {
         if !self.keeps_offsets() {
             let mut pairs = self.sources.iter().zip(&mut self.logs);
             return pairs.try_for_each(|(source, sent)| {
-                to.deliver_log(self.backup, source, self.server_limit, sent, bar)
+                to.deliver_log(self.backup, source, self.server_limit, sent, observer)
             });
         }
         for sent in &mut self.logs {
@@ -260,10 +248,15 @@ impl<'a> Topic<'a> {
     }
 
     /// One pass: sends the live records that are committed now, and that no earlier pass has sent.
-    pub(super) fn copy(&mut self, to: Destination<'_>, bar: &ProgressBar) -> Result<(), Failure> {
+    pub(super) fn copy(
+        &mut self,
+        to: Destination<'_>,
+        observer: &dyn Observer,
+    ) -> Result<(), RestoreError> {
         live::refresh(&mut self.live)?;
         let Relation::CreatedAgain(placement) = &self.relation else {
-            return (0..self.live.len()).try_for_each(|number| self.copy_merged(number, to, bar));
+            return (0..self.live.len())
+                .try_for_each(|number| self.copy_merged(number, to, observer));
         };
         let offsets = Vec::from_iter(self.live.iter().map(|log| log.copied_to..log.readable.end));
         to.append_behind(
@@ -273,7 +266,7 @@ impl<'a> Topic<'a> {
                 let (head, frames) = self.live[number].read(range)?;
                 self.live[number].advance(head.end, &frames);
                 self.n_dropped_lost += head.n_lost;
-                bar.inc(head.end.since(head.start));
+                observer.add_progress(head.end.since(head.start));
                 Ok((head, frames))
             },
             &mut |partition, record| {
@@ -289,8 +282,8 @@ impl<'a> Topic<'a> {
         &mut self,
         number: usize,
         to: Destination<'_>,
-        bar: &ProgressBar,
-    ) -> Result<(), Failure> {
+        observer: &dyn Observer,
+    ) -> Result<(), RestoreError> {
         let live = &mut self.live[number];
         let sent = &mut self.logs[number];
         let source = self.sources.get(number).filter(|source| sent.log.offsets.end < source.end);
@@ -320,7 +313,7 @@ impl<'a> Topic<'a> {
 
             to.deliver_next(sent, head, frames)?;
             live.advance(head.end, &live_frames);
-            bar.inc(head.end.since(head.start));
+            observer.add_progress(head.end.since(head.start));
             // From the live log's start on, that log knows how the backup's open transactions have ended.
             if head.end <= live.found.lowest
                 && let Some(reader) = &reader
@@ -347,6 +340,32 @@ impl<'a> Topic<'a> {
         self.logs.iter().zip(&self.first_live).map(successor).collect()
     }
 
+    /// The new logs with the cursors that the swap gives them, unless a consumer commits just before it. `groups` are
+    /// those that the caller may use.
+    pub(crate) fn merged(&self, groups: &[GroupSummary]) -> Vec<LogEntry> {
+        let live = Vec::from_iter(self.live.iter().map(|log| &log.listed));
+        let consumes = |group: &&GroupSummary| {
+            group.n_members > 0 && group.topics.iter().any(|it| it.topic == self.name.as_str())
+        };
+        let consumers = Vec::from_iter(groups.iter().filter(consumes).map(|it| it.name.as_str()));
+        Successor::merge_cursors(&self.as_permitted(groups), &live, &consumers)
+    }
+
+    /// The new logs as the server takes them. A plain cursor of the backup doesn't move a live group of the same name
+    /// that the caller may not use, and such a group is missing from `groups`.
+    pub(crate) fn as_permitted(&self, groups: &[GroupSummary]) -> Vec<Successor> {
+        let usable = BTreeSet::from_iter(groups.iter().map(|group| &group.name));
+        let marked = |cursor: &Cursor| Cursor {
+            is_foreign: cursor.is_foreign || !(cursor.is_group || usable.contains(&cursor.name)),
+            ..cursor.clone()
+        };
+        let mut successors = self.successors();
+        for log in &mut successors {
+            log.entry = log.entry.with_cursors(log.entry.cursors().map(marked));
+        }
+        successors
+    }
+
     pub(super) fn copied(&self) -> Vec<CopiedLog> {
         self.live.iter().map(LiveLog::copied).collect()
     }
@@ -354,10 +373,10 @@ impl<'a> Topic<'a> {
 
 /// Whether the live topic has the backup's history. A topic that was restored before has it under other ids.
 fn continues(
-    backup: &SourceDir,
+    backup: SourceDir<'_>,
     sources: &[SourceLog],
     live: &mut [LiveLog<'_>],
-) -> Result<bool, Failure> {
+) -> Result<bool, RestoreError> {
     let pairs = || sources.iter().zip(live.iter());
     if pairs().any(|(source, live)| source.entry.id == live.entry.id)
         || live.len() >= sources.len()
@@ -388,11 +407,11 @@ fn fit_to_live(
     sources: &mut [SourceLog],
     live: &[LiveLog<'_>],
     entries: &[LogEntry],
-) -> Result<(), Failure> {
+) -> Result<(), RestoreError> {
     for (number, source) in sources.iter_mut().enumerate() {
         let Some(live) = live.get(number).filter(|live| source.end <= live.found.append_offset)
         else {
-            return Err(mismatch(&source.entry.name, "ends before the backup does"));
+            return Err(RestoreError::ShorterThanBackup { log: source.entry.name.clone() });
         };
         // No offsets are skipped, since they all stay as they are.
         let within = |it: &Cursor| Cursor { offset: it.offset.min(source.end), ..it.clone() };
@@ -411,17 +430,7 @@ fn bytes_added_to_live(n_bytes: u64, source: &SourceLog, live: &LiveLog<'_>) -> 
     ((n_bytes as f64 * share) as u64).max(n_bytes.saturating_sub(live.stored_bytes()))
 }
 
-fn check_same(merged: &Merged, live: &LiveLog<'_>) -> Result<(), Failure> {
+fn check_same(merged: &Merged, live: &LiveLog<'_>) -> Result<(), RestoreError> {
     let Some(offset) = merged.differs_at else { return Ok(()) };
-    Err(mismatch(
-        &live.entry.name,
-        &format!("has another record than the backup at offset {offset}"),
-    ))
-}
-
-fn mismatch(log: &LogName, difference: &str) -> Failure {
-    let message =
-        format!("the live topic has the backup's history, but its log {log} {difference}");
-    Failure::new(Exit::Precondition, "backup_mismatch", message)
-        .hint("check --from and --server; or restore the backup under another name, with --as NAME in place of --replace")
+    Err(RestoreError::OtherRecord { log: live.entry.name.clone(), offset })
 }

@@ -3,25 +3,21 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::system::blocking_client::BlockingClient;
-use crate::cli::target::entry_of;
+use crate::backup::restore::error::{Rejection, RestoreError};
+use crate::backup::restore::server::Server;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::restore::live::{Conversion, Part, records};
 use crate::log::copies::restore::{ChunkHead, CopiedLog};
-use crate::log::{
-    CatalogError, FrameForm, Frames, LogEntry, LogError, LogName, LogSummary, Offset,
-};
+use crate::log::{Frames, LogEntry, LogName, LogSummary, Offset};
 
 /// One partition of a live topic.
-pub(super) struct LiveLog<'a> {
-    server: &'a BlockingClient,
+pub(crate) struct LiveLog<'a> {
+    server: &'a dyn Server,
     /// The log as it was when the command began, and its entry without cursors.
-    pub(super) found: LogSummary,
+    pub(crate) found: LogSummary,
     pub(super) entry: LogEntry,
     /// The log's cursors and transactions as of this pass.
-    pub(super) listed: LogEntry,
+    pub(crate) listed: LogEntry,
     /// The records that can be read in this pass. They end at the stable offset.
     pub(super) readable: Range<Offset>,
     /// The new logs have all committed records below this offset.
@@ -38,41 +34,38 @@ pub(super) struct LiveLog<'a> {
 impl<'a> LiveLog<'a> {
     /// The partitions of a topic, ready for a pass. There are none if its name is free.
     pub(super) fn of_topic(
-        server: &'a BlockingClient,
+        server: &'a dyn Server,
         topic: &LogName,
-    ) -> Result<Vec<LiveLog<'a>>, Failure> {
-        let described = match server.call(server.client.describe_topic(topic)) {
-            Err(failure) if ["no_such_topic", "topic_restoring"].contains(&&*failure.code) => {
-                return Ok(Vec::new());
-            }
+    ) -> Result<Vec<LiveLog<'a>>, RestoreError> {
+        let described = match server.describe_topic(topic).map_err(RestoreError::Read) {
+            Err(error) if error.is(Rejection::NoLiveTopic) => return Ok(Vec::new()),
             described => described?,
         };
         if !described.hidden().is_empty() {
             let partition = described.partitions().len() as u32;
-            let hole = CatalogError::TopicHasHole { name: topic.to_string(), partition };
-            let missing = topic.partition(partition.cast_signed()).unwrap_or_default();
-            let hint = format!("`proglog logs create {missing}` fills the hole");
-            return Err(Failure::from(LogError::from(hole)).hint(hint));
+            return Err(RestoreError::LiveHole { topic: topic.clone(), partition });
         }
         let mut logs = Vec::new();
         for log in &described.logs {
             // Only the description of a single log says which delete markers are purged.
-            logs.push(LiveLog::new(server, server.call(server.client.describe_log(&log.name))?)?);
+            logs.push(LiveLog::new(server, server.describe_log(&log.name)?)?);
         }
         refresh(&mut logs)?;
         Ok(logs)
     }
 
-    fn new(server: &'a BlockingClient, found: LogSummary) -> Result<LiveLog<'a>, Failure> {
+    fn new(server: &'a dyn Server, found: LogSummary) -> Result<LiveLog<'a>, RestoreError> {
         if let Some(problem) = found.problem.as_ref().or(found.packs_error.as_ref()) {
-            let message = format!("{} can't be replaced in its state: {problem}", found.name);
-            let hint = "mend that first, or restore the topic under another name with --as NAME";
-            return Err(Failure::new(Exit::Failed, "failed", message).hint(hint));
+            return Err(RestoreError::LiveProblem {
+                log: found.name.clone(),
+                problem: problem.to_string(),
+            });
         }
         let outcomes = SourceOutcomes::unused();
         Ok(LiveLog {
             server,
-            entry: entry_of(&found),
+            entry: LogEntry::new(found.name.clone(), found.id, found.settings)
+                .with_definition(found.definition.clone()),
             listed: LogEntry::default(),
             readable: found.lowest..found.lowest,
             copied_to: found.lowest,
@@ -92,21 +85,20 @@ impl<'a> LiveLog<'a> {
     }
 
     /// The first chunk of a range below the stable offset. It has a gap for the records that the log has removed.
-    pub(super) fn read(&mut self, range: Range<Offset>) -> Result<Part, Failure> {
+    pub(super) fn read(&mut self, range: Range<Offset>) -> Result<Part, RestoreError> {
         if range.start >= self.readable.start {
-            let client = self.server.of(&self.entry);
-            match self.server.call(client.frames(range.clone(), FrameForm::Expanded)) {
+            match self.server.frames(&self.entry, range.clone()).map_err(RestoreError::Read) {
                 Ok(frames) => {
                     self.check_continued(&frames, range.start)?;
                     return Ok(self.conversion.chunk_of(&frames, range.start)?);
                 }
-                Err(failure) if failure.code == "offset_out_of_range" => {
-                    self.readable.start = self.server.call(client.status(&[]))?.log.lowest;
+                Err(error) if error.is(Rejection::OutOfRange) => {
+                    self.readable.start = self.server.start_of(&self.entry)?;
                     if range.start >= self.readable.start {
                         return Err(self.changed_history());
                     }
                 }
-                Err(failure) => return Err(failure),
+                Err(error) => return Err(error),
             }
         }
         if range.start < self.found.lowest {
@@ -119,7 +111,7 @@ impl<'a> LiveLog<'a> {
     }
 
     /// Fails unless frames from `start` on fit the records that were copied before them.
-    fn check_continued(&self, frames: &Frames, start: Offset) -> Result<(), Failure> {
+    fn check_continued(&self, frames: &Frames, start: Offset) -> Result<(), RestoreError> {
         let tags = self.last_tag.zip(frames.previous_tag);
         if start == self.copied_to && tags.is_some_and(|(copied, live)| copied != live) {
             return Err(self.changed_history());
@@ -144,44 +136,35 @@ impl<'a> LiveLog<'a> {
         CopiedLog { entry: self.entry.clone(), end: self.copied_to, last_tag: self.last_tag }
     }
 
-    fn changed_history(&self) -> Failure {
-        let message = format!("{} no longer has the records that were copied", self.entry.name);
-        Failure::new(Exit::NotInLog, "log_replaced", message)
+    fn changed_history(&self) -> RestoreError {
+        RestoreError::ChangedHistory { log: self.entry.name.clone() }
     }
 
-    fn missed_markers(&self) -> Failure {
-        let message = format!(
-            "{} may have removed delete markers before they were copied, so their keys could return",
-            self.entry.name
-        );
-        Failure::new(Exit::Precondition, "deleted_keys", message)
+    fn missed_markers(&self) -> RestoreError {
+        RestoreError::MissedMarkers { log: self.entry.name.clone() }
     }
 }
 
 /// Begins a pass over the logs of one topic. The order of the reads matters: the stable offsets come first, so the
 /// catalog and the outcomes have decided every record below them.
-pub(super) fn refresh(logs: &mut [LiveLog<'_>]) -> Result<(), Failure> {
+pub(super) fn refresh(logs: &mut [LiveLog<'_>]) -> Result<(), RestoreError> {
     let Some(first) = logs.first() else { return Ok(()) };
     let server = first.server;
     let topic = first.entry.name.clone();
-    let described = server.call(server.client.describe_topic(&topic))?;
+    let described = server.describe_topic(&topic)?;
     let described = BTreeMap::from_iter(described.logs.iter().map(|log| (log.id, log)));
-    let catalog = server.call(server.client.catalog(Some(&topic)))?;
+    let catalog = server.catalog(&topic)?;
     let mut listed = BTreeMap::from_iter(catalog.logs.into_iter().map(|(log, _)| (log.id, log)));
 
     for log in logs {
         let id = log.entry.id;
         let now = described.get(&id).filter(|now| now.append_offset >= log.copied_to);
         let now = now.ok_or_else(|| log.changed_history())?;
-        log.listed = listed.remove(&id).ok_or_else(|| {
-            let message = format!("the server doesn't let this caller read {}", log.entry.name);
-            Failure::new(Exit::Failed, "permission_denied", message)
-                .hint("ask for the permission `consume` on the topic")
-        })?;
+        log.listed = listed
+            .remove(&id)
+            .ok_or_else(|| RestoreError::NotReadable { log: log.entry.name.clone() })?;
         if !log.listed.numbers.is_unused() && now.next > log.copied_to {
-            let client = server.of(&log.entry);
-            log.conversion.outcomes =
-                server.call(client.outcomes(&log.listed, now.append_offset))?;
+            log.conversion.outcomes = server.outcomes(&log.listed, now.append_offset)?;
         }
         log.conversion.baseline = catalog.baselines.as_ref().and_then(|all| all.get(id)).cloned();
         let waiting = catalog.baselines.as_ref().map(|all| all.waiting(id)).unwrap_or_default();

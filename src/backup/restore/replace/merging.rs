@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use super::super::directory::SourceDir;
 use super::live::LiveLog;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::restore::directory::SourceDir;
+use crate::backup::restore::error::RestoreError;
 use crate::log::Offset;
 use crate::log::copies::restore::ChunkHead;
 use crate::log::copies::restore::cover::DamagedLog;
@@ -35,26 +34,26 @@ impl Step {
 
 /// Reads the first chunk of a range from both sides, and merges them for a log that `compacts` or not.
 pub(super) fn merge_next(
-    backup: &SourceDir,
+    backup: SourceDir<'_>,
     mut reader: Option<&mut ChunkReader<'_>>,
     live: &mut LiveLog<'_>,
     mut range: Range<Offset>,
     compacts: bool,
-) -> Result<Step, Failure> {
+) -> Result<Step, RestoreError> {
     let start = range.start;
     let is_removed = start < live.found.lowest;
     if is_removed {
         range.end = range.end.min(live.found.lowest);
     }
     let of_backup = match &mut reader {
-        Some(reader) => reader.chunk_in(range).map_err(|error| backup.explain(error.into()))?,
+        Some(reader) => reader.chunk_in(range).map_err(|error| backup.failed(error))?,
         None => (ChunkHead::gap(range), Vec::new()),
     };
 
     let range = start..of_backup.0.end;
     let mut is_damaged = false;
     let of_live = match (live.read(range.clone()), reader) {
-        (Err(failure), Some(reader)) if failure.exit == Exit::Damaged => {
+        (Err(error), Some(reader)) if error.is_live_damage() => {
             let damaged = DamagedLog {
                 id: live.entry.id,
                 outcomes: &live.conversion.outcomes,
@@ -62,7 +61,7 @@ pub(super) fn merge_next(
             };
             let cover = backup.read(|_| reader.cover(range, &damaged))?;
             if cover.end == start {
-                return Err(failure);
+                return Err(error);
             }
             is_damaged = true;
             // A stride may pass over readable records between two damaged ones. The backup has those, unless its
@@ -89,24 +88,21 @@ fn end_of_damage(
     live: &mut LiveLog<'_>,
     covered: Range<Offset>,
     may_stride: bool,
-) -> Result<Offset, Failure> {
+) -> Result<Offset, RestoreError> {
     let mut end = covered.start.next();
     let mut stride = 1;
     while end < covered.end {
         let tried = end.plus(stride.min(covered.end.since(end)) - 1);
         match live.read(tried..tried.next()) {
-            Err(failure) if failure.exit == Exit::Damaged => {
+            Err(error) if error.is_live_damage() => {
                 if may_stride {
                     stride = stride.saturating_mul(2);
                 } else if end.since(covered.start) >= MAX_SINGLE_TRIES {
-                    return Err(failure.hint(
-                        "the backup has compacted these offsets, so turn the topic's compaction on and leave out \
-                         --no-compact, or restore beside the topic with --as",
-                    ));
+                    return Err(RestoreError::CompactedCover { cause: Box::new(error) });
                 }
                 end = tried.next();
             }
-            Err(failure) => return Err(failure),
+            Err(error) => return Err(error),
             Ok(_) if tried == end => break,
             Ok(_) => stride = 1,
         }

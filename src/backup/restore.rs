@@ -1,0 +1,33 @@
+//! The engine of `topics restore`, which brings topics from a directory into a running server. It decides which records
+//! and cursors a topic gets, and returns facts and typed errors. `log/copies/restore` has the steps.
+//!
+//! A run is planned first, so that its caller can look at the plan before anything is sent. A dry run takes the same way
+//! as a real one. Only `transfer` differs: it verifies each chunk instead of sending it.
+//!
+//! - `free_names`, `replace`: the runs for topics whose names are free, and for those that exist
+//! - `plan`, `transfer`: what both settle with the server, and how they send records
+//! - `newer`: where the records of a topic that was created again go
+//! - `uncopied`: the live records that a deletion would lose
+//! - `server`, `directory`, `options`: what the caller supplies
+
+mod directory;
+mod error;
+mod free_names;
+mod newer;
+mod options;
+mod plan;
+mod replace;
+mod server;
+mod transfer;
+mod uncopied;
+
+pub(crate) use self::directory::{SourceDir, restored};
+pub(crate) use self::error::RestoreError;
+pub(crate) use self::free_names::Restore;
+pub(crate) use self::newer::{Newer, NewerTopic, Placement, is_of};
+pub(crate) use self::options::Options;
+pub(crate) use self::plan::{LeftOut, Plan};
+pub(crate) use self::replace::{Replacement, Topic};
+pub(crate) use self::server::Server;
+pub(crate) use self::transfer::Sent;
+pub(crate) use self::uncopied::Uncopied;

@@ -1,0 +1,222 @@
+//! Swaps live topics for ones that have both the backup's records and their own.
+//!
+//! 1. Compare each live topic with the backup, and leave out those that lack none of its records.
+//! 2. Stage the new logs beside the live ones, and send them the records of both.
+//! 3. Copy what has arrived meanwhile, until a pass is short.
+//! 4. Ask for the swap. If there are new records, the server pauses the appends: copy those, and ask again.
+//!
+//! The server swaps only if each live log ends where its copy does. So no timing here can lose a record.
+
+mod limits;
+mod live;
+mod merging;
+mod schemas;
+mod topic;
+
+use std::time::{Duration, Instant};
+
+pub(crate) use self::topic::Topic;
+use super::directory::{SourceDir, restored};
+use super::error::{Rejection, RestoreError};
+use super::options::Options;
+use super::plan::{LeftOut, Plan};
+use super::server::Server;
+use super::transfer::{Destination, Transfer};
+use crate::backup::observer::Observer;
+use crate::log::GroupSummary;
+use crate::log::copies::restore::source::SourceLog;
+use crate::log::copies::restore::{MAX_PAUSE, RestoredLog, Swap};
+
+/// A pass that is this short leaves so few records that the next one fits into a pause.
+const SHORT_PASS: Duration = Duration::from_secs(1);
+
+/// Each attempt may pause the producers, so they get time to recover between two.
+const N_ATTEMPTS: u32 = 3;
+const BETWEEN_ATTEMPTS: Duration = Duration::from_secs(5);
+
+/// The topics that are replaced together.
+pub(crate) struct Replacement<'a> {
+    server: &'a dyn Server,
+    backup: SourceDir<'a>,
+    /// `None` if no topic lacks a record.
+    pub(crate) plan: Option<Plan<'a>>,
+    pub(crate) topics: Vec<Topic<'a>>,
+    /// The requested topics that stay as they are.
+    pub(crate) unchanged: Vec<Topic<'a>>,
+    pub(crate) left_out: Vec<LeftOut>,
+    /// All groups that the caller may use, as they were when the run began.
+    pub(crate) groups: Vec<GroupSummary>,
+}
+
+impl<'a> Replacement<'a> {
+    /// Whether a topic exists, or has consumers. Otherwise an ordinary restore does the same, also on an older server.
+    pub(crate) fn is_needed(
+        server: &dyn Server,
+        sources: &[SourceLog],
+    ) -> Result<bool, RestoreError> {
+        match server.check_restore(&restored(sources), true).map_err(RestoreError::Step) {
+            Ok(checked) => Ok(!checked.existing_topics.is_empty()),
+            Err(error)
+                if error.is(Rejection::GroupActive) || error.is(Rejection::UpgradeNeeded) =>
+            {
+                Ok(true)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Compares the live topics with the backup, and settles what is restored. This changes nothing.
+    pub(crate) fn plan(
+        server: &'a dyn Server,
+        backup: SourceDir<'a>,
+        sources: &[SourceLog],
+        options: &'a Options,
+    ) -> Result<Replacement<'a>, RestoreError> {
+        let mut run = Replacement {
+            server,
+            backup,
+            plan: None,
+            topics: Vec::new(),
+            unchanged: Vec::new(),
+            left_out: Vec::new(),
+            groups: server.list_groups()?,
+        };
+        for logs in sources.chunk_by(|one, next| one.entry.name.topic() == next.entry.name.topic())
+        {
+            run.topics.push(Topic::compare(server, backup, logs.to_vec(), options)?);
+        }
+        run.drop_complete_topics()?;
+        if run.topics.is_empty() {
+            return Ok(run);
+        }
+
+        let plan = Plan::check(server, &run.planned(), options)?;
+        run.leave_out_expired(&plan)?;
+        run.topics.iter().try_for_each(|topic| topic.check_keys(options.accepts_loss))?;
+        run.plan = Some(plan);
+        Ok(run)
+    }
+
+    /// Drops the topics that have all the backup's records, so that repeating the command changes nothing.
+    fn drop_complete_topics(&mut self) -> Result<(), RestoreError> {
+        for mut topic in std::mem::take(&mut self.topics) {
+            if topic.lacks_records()? {
+                self.topics.push(topic);
+            } else {
+                self.unchanged.push(topic);
+            }
+        }
+        Ok(())
+    }
+
+    fn planned(&self) -> Vec<RestoredLog> {
+        self.topics.iter().flat_map(Topic::planned).collect()
+    }
+
+    fn leave_out_expired(&mut self, plan: &Plan<'_>) -> Result<(), RestoreError> {
+        for topic in &mut self.topics {
+            self.left_out.extend(plan.leave_out_expired(self.backup, &mut topic.sources)?);
+        }
+        if self.left_out.is_empty() { Ok(()) } else { self.drop_complete_topics() }
+    }
+
+    /// Stages, fills and swaps the logs. A failure drops them again.
+    pub(crate) fn run(&mut self, observer: &dyn Observer) -> Result<(), RestoreError> {
+        let planned = self.planned();
+        let Some(plan) = &mut self.plan else { return Ok(()) };
+        if planned.is_empty() {
+            return Ok(());
+        }
+        plan.check_room(&planned, self.topics.iter().map(Topic::stored_bytes).sum())?;
+        let Transfer { destination, logs, .. } = Transfer::begin(plan, planned)?;
+        let mut logs = logs.into_iter();
+        self.topics.iter_mut().for_each(|topic| topic.adopt(&mut logs, plan));
+
+        observer.begin_progress(self.topics.iter().map(Topic::n_offsets).sum());
+        let replaced = self.fill_and_swap(destination, observer);
+        observer.end_progress();
+        match destination {
+            Destination::Server(_) => replaced.map_err(|error| self.give_up(error)),
+            Destination::DryRun { .. } => replaced,
+        }
+    }
+
+    fn fill_and_swap(
+        &mut self,
+        destination: Destination<'_>,
+        observer: &dyn Observer,
+    ) -> Result<(), RestoreError> {
+        self.topics.iter_mut().try_for_each(|topic| topic.copy_start(destination, observer))?;
+        if matches!(destination, Destination::DryRun { .. }) {
+            return self.copy(destination, observer).map(drop);
+        }
+        let mut n_attempts = 1;
+        loop {
+            match self.attempt(destination, observer) {
+                Err(error) if n_attempts < N_ATTEMPTS && may_pass(&error) => {}
+                result => return result,
+            }
+            n_attempts += 1;
+            self.server.wait(BETWEEN_ATTEMPTS);
+        }
+    }
+
+    /// Catches up with the live topics, and asks for the swap until it succeeds or one pause is over.
+    fn attempt(
+        &mut self,
+        destination: Destination<'_>,
+        observer: &dyn Observer,
+    ) -> Result<(), RestoreError> {
+        let mut previous = Duration::MAX;
+        loop {
+            let time = self.copy(destination, observer)?;
+            if time < SHORT_PASS || time >= previous {
+                break;
+            }
+            previous = time;
+        }
+
+        let mut swapped = self.swap(true);
+        let pause_end = Instant::now() + MAX_PAUSE;
+        while swapped.as_ref().is_err_and(|error| error.is(Rejection::TopicBusy))
+            && Instant::now() < pause_end
+        {
+            self.copy(destination, observer)?;
+            swapped = self.swap(false);
+        }
+        swapped
+    }
+
+    /// Copies the live records that are committed now, and returns how long that has taken.
+    fn copy(
+        &mut self,
+        destination: Destination<'_>,
+        observer: &dyn Observer,
+    ) -> Result<Duration, RestoreError> {
+        let begun = Instant::now();
+        self.topics.iter_mut().try_for_each(|topic| topic.copy(destination, observer))?;
+        Ok(begun.elapsed())
+    }
+
+    fn swap(&self, may_pause: bool) -> Result<(), RestoreError> {
+        let swap = Swap {
+            successors: self.topics.iter().flat_map(Topic::successors).collect(),
+            live: self.topics.iter().flat_map(Topic::copied).collect(),
+            may_pause,
+        };
+        self.server.replace_topics(&swap).map_err(RestoreError::Step)
+    }
+
+    /// Drops the staged logs. If a swap has succeeded unnoticed, nothing is staged any more.
+    fn give_up(&self, cause: RestoreError) -> RestoreError {
+        let firsts = self.topics.iter().map(|topic| &topic.logs[0].log.entry);
+        let topics = Vec::from_iter(firsts.map(|log| (log.name.clone(), Some(log.id))));
+        let is_cancelled = self.server.cancel_restore(&topics).is_ok();
+        RestoreError::GivenUp { cause: Box::new(cause), is_cancelled }
+    }
+}
+
+/// Whether a later attempt may succeed although this one has failed.
+fn may_pass(error: &RestoreError) -> bool {
+    error.is(Rejection::TopicBusy) || error.is(Rejection::TransactionOpen)
+}
