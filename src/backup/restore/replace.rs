@@ -148,7 +148,8 @@ impl<'a> Replacement<'a> {
     ) -> Result<(), RestoreError> {
         self.topics.iter_mut().try_for_each(|topic| topic.copy_start(destination, observer))?;
         if matches!(destination, Destination::DryRun { .. }) {
-            return self.copy(destination, observer).map(drop);
+            self.copy(destination, observer)?;
+            return self.topics.iter_mut().try_for_each(|topic| topic.reach_live_ends(destination));
         }
         let mut n_attempts = 1;
         loop {
@@ -176,13 +177,13 @@ impl<'a> Replacement<'a> {
             previous = time;
         }
 
-        let mut swapped = self.swap(true);
+        let mut swapped = self.swap(destination, true);
         let pause_end = Instant::now() + MAX_PAUSE;
         while swapped.as_ref().is_err_and(|error| error.is(Rejection::TopicBusy))
             && Instant::now() < pause_end
         {
             self.copy(destination, observer)?;
-            swapped = self.swap(false);
+            swapped = self.swap(destination, false);
         }
         swapped
     }
@@ -198,7 +199,8 @@ impl<'a> Replacement<'a> {
         Ok(begun.elapsed())
     }
 
-    fn swap(&self, may_pause: bool) -> Result<(), RestoreError> {
+    fn swap(&mut self, destination: Destination<'_>, may_pause: bool) -> Result<(), RestoreError> {
+        self.topics.iter_mut().try_for_each(|topic| topic.reach_live_ends(destination))?;
         let swap = Swap {
             successors: self.topics.iter().flat_map(Topic::successors).collect(),
             live: self.topics.iter().flat_map(Topic::copied).collect(),

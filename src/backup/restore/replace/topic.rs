@@ -324,6 +324,18 @@ impl<'a> Topic<'a> {
         Ok(())
     }
 
+    /// Adds a gap to each new log that ends before the live one of its number. A running consumer's position would
+    /// otherwise be out of range after the swap, and it would jump to the end.
+    pub(super) fn reach_live_ends(&mut self, to: Destination<'_>) -> Result<(), RestoreError> {
+        for (sent, live) in self.logs.iter_mut().zip(&self.live) {
+            let missing = sent.log.offsets.end..live.copied_to;
+            if !missing.is_empty() {
+                to.deliver_next(sent, ChunkHead::gap(missing), Vec::new())?;
+            }
+        }
+        Ok(())
+    }
+
     /// The new logs as they are now, with the backup's cursors.
     pub(super) fn successors(&self) -> Vec<Successor> {
         let successor = |(Sent { log, .. }, first_live): (&Sent, &Offset)| {
