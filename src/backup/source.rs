@@ -125,6 +125,7 @@ impl Cut {
         entry.name = listed.name.clone();
         entry.id = listed.id;
         entry.settings = listed.settings;
+        entry.swap_end = Offset(0);
         entry.with_definition(listed.definition.clone())
     }
 

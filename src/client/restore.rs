@@ -19,7 +19,7 @@ impl Client {
         &self,
         logs: &[RestoredLog],
         accept_loss: bool,
-    ) -> Result<v1::CheckRestoreResponse, ClientError> {
+    ) -> Result<extended::CheckRestoreResponse, ClientError> {
         let request = &v1::RestoreRequest { accept_loss, ..v1::RestoreRequest::of(logs) };
         let too_old = "the server can't check a restore beforehand, which needs version 0.1.6";
         let is_replacement = logs.iter().any(|log| log.entry.is_replacement);

@@ -246,7 +246,7 @@ macro_rules! no_limits {
 
 no_limits! {
     v1: AbortTransactionRequest, AbortTransactionResponse, BeginRestoreResponse, BucketRequest, BucketStatus,
-    ChangeClusterRequest, ChangeClusterResponse, CheckRestoreResponse, ConsumeBatchRequest, ConsumeBatchResponse,
+    ChangeClusterRequest, ChangeClusterResponse, ConsumeBatchRequest, ConsumeBatchResponse,
     ConsumeRequest, ConsumeResponse, CreateLogRequest, DeleteCursorRequest, DeleteCursorResponse,
     DeleteGroupOffsetsRequest, DeleteGroupRequest, DeleteGroupResponse, DeleteLogRequest, DeleteLogResponse,
     DeleteTopicRequest, DeleteTopicResponse, GetClusterRequest, GetClusterResponse, GetGroupRequest, GetHealthRequest,
@@ -258,7 +258,7 @@ no_limits! {
     TakeOverPreview, TruncateLogRequest, TruncateLogResponse
 }
 no_limits! {
-    extended: CatalogPart, ConsumeBatchResponse, CreateLogRequest, CreateTopicRequest, GetCatalogRequest,
+    extended: CatalogPart, CheckRestoreResponse, ConsumeBatchResponse, CreateLogRequest, CreateTopicRequest, GetCatalogRequest,
     GetHealthResponse, GetLogResponse, Group, ListCursorsResponse, ListLogsResponse, ListTopicsResponse, LogSummary,
     ProduceBatchResponse, ReadFramesRequest, ReadFramesResponse, SetCursorsResponse, Topic
 }

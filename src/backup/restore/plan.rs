@@ -15,7 +15,8 @@ use crate::log::{CatalogError, LogName, LogSettings, Offset};
 use crate::service::Retention;
 use crate::text::time::now_us;
 use crate::text::words::named;
-use crate::wire::v1::{CheckRestoreResponse, RestoreDisk};
+use crate::wire::extended::CheckRestoreResponse;
+use crate::wire::v1::RestoreDisk;
 
 /// How long a restore waits for disk space, and how often it asks. The nodes of a cluster take a few seconds to free
 /// the space of a topic that has just been deleted.
@@ -63,6 +64,11 @@ impl<'a> Plan<'a> {
     /// Whether retention is going to remove restored records at once.
     pub(crate) const fn loses_records(&self) -> bool {
         self.loses_records
+    }
+
+    /// Whether the server's swap keeps consumers from jumping. An older release doesn't, nor one that stays compatible.
+    pub(crate) fn guards_clients(&self) -> bool {
+        self.checked.as_ref().is_some_and(|checked| checked.guards_clients)
     }
 
     /// The server's own size limit, as far as it has told.

@@ -214,8 +214,12 @@ impl Truncation {
                 let change = || file.change(Change::SetEviction(name.clone(), *id, eviction));
                 Ballast::of_catalog(file).retry_keeping(0, change)?;
             }
-            Ok(Removal::between(&segments, log.trim(before)?)
-                .with_evicted(&entry, eviction, &segments))
+            let removal = Removal::between(&segments, log.trim(before)?)
+                .with_evicted(&entry, eviction, &segments);
+            if entry.swap_end > Offset(0) && removal.records > 0 {
+                dir.catalog()?.file.change(Change::ForgetSwap(name.clone(), *id))?;
+            }
+            Ok(removal)
         });
 
         let closed = log.close();

@@ -224,14 +224,15 @@ impl Reading {
 
         for (other, from) in indexes.into_iter().zip(&partitions).skip(1) {
             let fetched = response.of(&from.partition);
-            let fetched = fetched.filter(|it| it.error == 0 && !it.batches.is_empty());
+            let fetched =
+                fetched.filter(|it| code_of(it, from.offset) == 0 && !it.batches.is_empty());
             self.early.extend(fetched.map(|fetched| (other, fetched.clone())));
         }
 
         let fetched = response.of(&first.partition);
         let fetched =
             fetched.ok_or_else(|| unavailable("the leader's response lacks the partition"))?;
-        check_fetch_code(fetched.error, offset).map(|()| fetched.clone())
+        check_fetch_code(code_of(fetched, offset.cast_signed()), offset).map(|()| fetched.clone())
     }
 
     /// Sends a fetch, and repeats it for as long as a quota holds its records back.
@@ -338,6 +339,16 @@ fn unproven_gap(range: &PartitionRange) -> KafkaError {
          a record to the partition, which proves the gap, or add --accept-loss to accept that the copy never gets \
          them",
     )
+}
+
+/// The error code of a fetch from `offset`. In a topic that it has replaced, proglog continues at the log's start
+/// without an error, and a copy must not take the records before that for compacted ones.
+const fn code_of(fetched: &FetchedPartition, offset: i64) -> i16 {
+    if fetched.error == 0 && fetched.log_start > offset {
+        OFFSET_OUT_OF_RANGE.number
+    } else {
+        fetched.error
+    }
 }
 
 fn check_fetch_code(code: i16, offset: u64) -> Result<(), KafkaError> {

@@ -300,7 +300,7 @@ impl RetainedLog for NodeLog<'_> {
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
         let log = (self.log.name.clone(), self.log.id);
         let member = self.table.member.clone();
-        match self.table.wait_for(async move { member.truncate_before(log, offset).await }) {
+        match self.table.wait_for(async move { member.truncate_before(log, offset, false).await }) {
             Ok(lowest) => Ok(lowest),
             Err(ServiceError::Failed(error)) => Err(error),
             Err(_) => Err(LogError::NoLeader),

@@ -150,7 +150,10 @@ impl Decider {
                 self.change_transaction(id, change).map(Outcome::Producer)
             }
             Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
-            Request::Trim { log, before, segments } => self.trim(log, *before, segments),
+            Request::Trim { log, before, segments, is_requested: true } => {
+                self.truncate(log, *before, segments)
+            }
+            Request::Trim { log, before, segments, .. } => self.trim(log, *before, segments),
             Request::DeleteRecords { log, before, segments } => {
                 self.delete_records(log, *before, segments)
             }

@@ -93,11 +93,12 @@ impl Member {
     }
 
     /// Removes a log's records on all nodes, up to the start of this leader's segment that holds `before`. Returns the
-    /// new lowest offset.
+    /// new lowest offset. The removal `is_requested` by a client, or else made by retention.
     pub(crate) async fn truncate_before(
         &self,
         log: LogRef,
         before: Offset,
+        is_requested: bool,
     ) -> Result<Offset, ServiceError> {
         let applied = self.consensus.replica().log(log.1);
         let consensus = self.consensus.clone();
@@ -106,7 +107,8 @@ impl Member {
         })
         .await;
         let segments = segments.ok().flatten().transpose()?.unwrap_or_default();
-        let trimmed = self.sequencer.submit(Arc::new(Request::Trim { log, before, segments }));
+        let trimmed =
+            self.sequencer.submit(Arc::new(Request::Trim { log, before, segments, is_requested }));
         match timeout(COMMIT_TIMEOUT, trimmed).await {
             Ok(Outcome::Trimmed(lowest)) => Ok(lowest),
             Ok(Outcome::Rejected(rejection)) => Err(rejection),

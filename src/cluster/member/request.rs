@@ -42,6 +42,8 @@ pub(crate) enum Request {
         log: LogRef,
         before: Offset,
         segments: Vec<SegmentInfo>,
+        /// Whether a client has asked for it, and not retention.
+        is_requested: bool,
     },
     /// Like `Trim`, but the log start offset becomes exactly `before`.
     DeleteRecords {
@@ -273,6 +275,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::SetBucket(_)
         | Change::SetEviction(..)
         | Change::DeleteRecords(..)
+        | Change::ForgetSwap(..)
         | Change::Use(_)
         | Change::SetBaselines(_)
         | Change::ForgetAborts(..) => return None,

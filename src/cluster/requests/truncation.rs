@@ -24,7 +24,7 @@ pub(crate) async fn truncate_as_leader(
     };
     // A cycle may see the new start before the truncation returns, or only later.
     note_truncation();
-    let truncated = member.truncate_before(log, offset).await;
+    let truncated = member.truncate_before(log, offset, true).await;
     // A truncation that has timed out may have taken effect, too.
     note_truncation();
     truncated

@@ -78,6 +78,8 @@ pub(crate) enum Change {
     SetEviction(LogName, LogId, Eviction),
     /// Deletes the records of a log below an offset. They have to be durable.
     DeleteRecords(LogName, LogId, Offset),
+    /// Resets a log's `swap_end`, since a client has truncated it.
+    ForgetSwap(LogName, LogId),
     /// Notes that logs may have this feature from now on, so that an older version doesn't open them.
     Use(StoredFeature),
     /// Replaces the baselines of all logs. Packs have counts from the first such change on.
@@ -143,6 +145,7 @@ pub(crate) enum Edit {
     SetBucket(Arc<BucketState>),
     SetEviction(LogName, Eviction),
     DeleteRecords(LogName, Offset),
+    ForgetSwap(LogName),
     Use(StoredFeature),
     SetBaselines(Baselines),
 }
@@ -158,6 +161,7 @@ impl Edit {
             | Edit::DeleteCursor(log, _)
             | Edit::Number(log, _)
             | Edit::SetEviction(log, _)
+            | Edit::ForgetSwap(log)
             | Edit::DeleteRecords(log, _) => Some(log),
             Edit::Create(..)
             | Edit::Forget(_)
@@ -224,6 +228,7 @@ impl Change {
             | Change::SetBucket(_)
             | Change::Use(_)
             | Change::SetBaselines(_)
+            | Change::ForgetSwap(..)
             | Change::DeleteRecords(..)
             | Change::SetEviction(..) => Ok(()),
             Change::Transaction(id, _) => Ok(TransactionChange::check_id(id)?),

@@ -45,6 +45,9 @@ const RUN_FIELD: u8 = 17;
 /// The field that says whether a staged log is to replace a live topic.
 const REPLACEMENT_FIELD: u8 = 18;
 
+/// The field with the end that a log had when it replaced a live one.
+const SWAP_END_FIELD: u8 = 19;
+
 /// The field after the staged logs that says whether any has ever been a replacement.
 const HAD_REPLACEMENTS_FIELD: u8 = 4;
 
@@ -250,6 +253,7 @@ pub(in crate::log) fn write_log(message: &mut MessageWriter, log: &LogEntry) {
     message.number(DELETED_FIELD, log.deleted_to.0);
     message.number(RUN_FIELD, log.restore_run);
     message.number(REPLACEMENT_FIELD, log.is_replacement.into());
+    message.number(SWAP_END_FIELD, log.swap_end.0);
 }
 
 /// The reverse of [`read_logs`].
@@ -364,6 +368,7 @@ pub(in crate::log) fn read_log(message: &mut MessageReader<'_>) -> Result<LogEnt
     log.deleted_to = Offset(message.number(DELETED_FIELD)?);
     log.restore_run = message.number(RUN_FIELD)?;
     log.is_replacement = message.flag(REPLACEMENT_FIELD)?;
+    log.swap_end = Offset(message.number(SWAP_END_FIELD)?);
     is_valid.then_some(log).ok_or(MALFORMED)
 }
 

@@ -32,6 +32,9 @@ pub struct LogEntry {
     pub(crate) restore_run: u64,
     /// In a staged log: whether it is to replace a live topic, whose names it may share.
     pub(crate) is_replacement: bool,
+    /// The log's end when it replaced a live topic's, or 0. Until its start passes this offset, a Kafka fetch below the
+    /// start continues at the start. Only a removal that a client has asked for resets it. Copies don't have it.
+    pub(crate) swap_end: Offset,
     cursors: RedBlackTreeMapSync<Box<str>, Cursor>,
     /// The offsets and names of the holding cursors.
     holds: RedBlackTreeSetSync<(Offset, String)>,
@@ -47,7 +50,7 @@ impl LogEntry {
         LogEntry { definition, ..self }
     }
 
-    /// The same log with other cursors, as a copy has it: without evicted records.
+    /// The same log with other cursors, as a copy has it: without evicted records, and without its `swap_end`.
     pub(crate) fn with_cursors(&self, cursors: impl IntoIterator<Item = Cursor>) -> LogEntry {
         let mut log = LogEntry::new(self.name.clone(), self.id, self.settings);
         log.definition = self.definition.clone();

@@ -25,6 +25,8 @@ pub(crate) enum StoredFeature {
     StagedLogs,
     /// Logs that are staged to replace a live topic.
     Replacements,
+    /// A log has a `swap_end`.
+    SwapEnds,
 }
 
 struct Row {
@@ -131,6 +133,13 @@ const TABLE: &[Row] = &[
         since: Release::V0_1_7,
         obstacle: "`topics restore --replace` has been used",
         flag: None,
+        mark: None,
+    },
+    Row {
+        feature: StoredFeature::SwapEnds,
+        since: Release::V0_1_8,
+        obstacle: "`topics restore --replace` has stored where the new partitions ended",
+        flag: Some(Flag { catalog: 17, checkpoint: 20 }),
         mark: None,
     },
 ];

@@ -222,6 +222,9 @@ impl Catalog {
         if log.deleted_to > Offset(0) {
             self.features.insert(StoredFeature::ExactLogStart);
         }
+        if log.swap_end > Offset(0) {
+            self.features.insert(StoredFeature::SwapEnds);
+        }
         if log.cursors().any(|cursor| cursor.is_foreign) {
             self.features.insert(StoredFeature::ForeignCursors);
         }
@@ -249,6 +252,7 @@ impl Catalog {
     pub(in crate::log) fn put_deleted_to(&mut self, name: &LogName, offset: Offset) {
         if let Some(log) = self.logs.get_mut(name) {
             log.deleted_to = log.deleted_to.max(offset);
+            log.swap_end = Offset(0);
             self.features.insert(StoredFeature::ExactLogStart);
         }
     }
@@ -344,6 +348,7 @@ impl Catalog {
             Edit::SetGroup(name, state) => self.put_group(&name, state),
             Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
+            Edit::ForgetSwap(log) => self.forget_swap(&log),
             Edit::Use(feature) => self.features.insert(feature),
             Edit::SetBaselines(baselines) => self.baselines = Some(baselines),
             Edit::SetBucket(state) => self.bucket = Some(state),

@@ -30,6 +30,7 @@ const PUBLISH_FIELD: u8 = 18;
 /// The fields of the edits that `topics restore --replace` makes.
 const UNSTAGE_FIELD: u8 = 21;
 const REPLACE_FIELD: u8 = 22;
+const FORGET_SWAP_FIELD: u8 = 23;
 
 const CONTRADICTION: DecodeError = DecodeError::Damage("its items contradict each other");
 
@@ -57,6 +58,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::SetBucket(state) => message.message(3, |message| state.write(message)),
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
+        Edit::ForgetSwap(_) => message.number(FORGET_SWAP_FIELD, 1),
         Edit::Use(feature) => message.number(feature.mark().tail, 1),
         Edit::Stage(log) => message.message(STAGE_FIELD, |it| codec::write_log(it, log)),
         Edit::Publish(log) => message.message(PUBLISH_FIELD, |it| codec::write_log(it, log)),
@@ -105,6 +107,9 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
     if let Some(edit) = read_replacement_edit(message)? {
         return if log.is_none() { Ok(edit) } else { Err(MALFORMED) };
+    }
+    if message.flag(FORGET_SWAP_FIELD)? {
+        return Ok(Edit::ForgetSwap(log.ok_or(MALFORMED)?));
     }
     if let Some(baselines) = message.message(BASELINES_FIELD, Baselines::read)? {
         return if log.is_none() { Ok(Edit::SetBaselines(baselines)) } else { Err(MALFORMED) };

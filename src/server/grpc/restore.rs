@@ -30,7 +30,7 @@ pub(super) async fn check(
     set: &Logs,
     admission: &Admission,
     request: Request<v1::RestoreRequest>,
-) -> Result<v1::CheckRestoreResponse, Status> {
+) -> Result<extended::CheckRestoreResponse, Status> {
     let logs = permitted_logs(admission, &request)?;
     set.check_restore(logs, request.get_ref().accept_loss).await.map_err(|error| status(&error))
 }

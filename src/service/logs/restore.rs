@@ -6,11 +6,13 @@ use std::time::Duration;
 use super::backend::LogTable;
 use super::service::Logs;
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
-use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings};
+use crate::log::{
+    Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings, StoredFeature,
+};
 use crate::service::{Retention, ServiceError};
 use crate::text::time::{display_time, exact_duration, now_us};
 use crate::text::words::{binary_bytes, exact_bytes};
-use crate::wire::v1;
+use crate::wire::{extended, v1};
 
 impl Logs {
     /// Makes the checks of [`Logs::begin_restore`] as if the topics' names were free, and tells what a client has to
@@ -19,7 +21,7 @@ impl Logs {
         &self,
         logs: Vec<RestoredLog>,
         accepts_loss: bool,
-    ) -> Result<v1::CheckRestoreResponse, ServiceError> {
+    ) -> Result<extended::CheckRestoreResponse, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
         if !self.backend.may_store(RestoredLog::feature(&logs)) {
             return Err(LogError::UpgradeNeeded.into());
@@ -27,15 +29,16 @@ impl Logs {
 
         let limits = self.backend.limits();
         let retention = self.backend.default_retention();
-        let of_server = v1::CheckRestoreResponse {
+        let of_server = extended::CheckRestoreResponse {
             retain_age_ms: retention.max_age.map(LogSettings::age_to_ms),
             retain_bytes: retention.max_bytes,
             hold_bytes: limits.hold_bytes,
             max_record_bytes: limits.max_record_bytes,
             compresses: self.backend.table().does_any_member_compress(),
             time_us: now_us(),
+            guards_clients: self.backend.may_store(StoredFeature::SwapEnds),
             disks: self.backend.restore_disks().await?,
-            ..v1::CheckRestoreResponse::default()
+            ..extended::CheckRestoreResponse::default()
         };
 
         self.with_table(move |table| {
@@ -46,7 +49,7 @@ impl Logs {
             let published = existing.iter().filter(|log| !catalog.is_staged(&log.name, log.id));
             let mut topics = Vec::from_iter(published.map(|log| log.name.topic().to_owned()));
             topics.dedup();
-            Ok(v1::CheckRestoreResponse {
+            Ok(extended::CheckRestoreResponse {
                 existing_topics: topics,
                 existing_bytes: existing.iter().map(|log| size_of_log(table, log)).sum(),
                 ..of_server

@@ -22,6 +22,25 @@ impl Decider {
         self.remove_segments(log, before, segments)
     }
 
+    /// [`Decider::trim`] at a client's request.
+    pub(super) fn truncate(
+        &mut self,
+        log: &LogRef,
+        before: Offset,
+        segments: &[SegmentInfo],
+    ) -> Result<Outcome, LogError> {
+        let (name, id) = log;
+        let entry = self.catalog.find(name, Some(*id))?.clone();
+        let old_start = entry.eviction.first_retained(self.tail(*id).extent.first_local);
+        let trimmed = self.trim(log, before, segments)?;
+        if entry.swap_end > Offset(0)
+            && matches!(trimmed, Outcome::Trimmed(start) if start > old_start)
+        {
+            self.change(&Change::ForgetSwap(name.clone(), *id))?;
+        }
+        Ok(trimmed)
+    }
+
     pub(super) fn delete_records(
         &mut self,
         log: &LogRef,

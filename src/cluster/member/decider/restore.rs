@@ -3,7 +3,7 @@
 use super::Decider;
 use crate::log::copies::restore::{Chunk, CopiedLog, RestoreStep, RestoredLog};
 use crate::log::node::replica::Command;
-use crate::log::{Change, LogError, LogId, LogName};
+use crate::log::{Change, LogError, LogId, LogName, StoredFeature};
 
 impl Decider {
     pub(super) fn restore(&mut self, step: &RestoreStep) -> Result<(), LogError> {
@@ -18,7 +18,12 @@ impl Decider {
             RestoreStep::Publish(logs) => {
                 self.publish(&RestoredLog::change_to_publish(logs), logs, &[])
             }
-            RestoreStep::Swap(swap) => self.publish(&swap.change(), &swap.restored(), &swap.live),
+            RestoreStep::Swap(swap) => {
+                let waiting =
+                    "a consumer whose restored offset expires jumps to the end of its partition";
+                let stores_ends = self.require_feature(StoredFeature::SwapEnds, waiting).is_ok();
+                self.publish(&swap.change(stores_ends), &swap.restored(), &swap.live)
+            }
             RestoreStep::Cancel(topics) => {
                 self.change(&Change::All(self.catalog.plan_cancellation(topics))).map(drop)
             }

@@ -136,8 +136,12 @@ async fn a_trim_stops_at_the_stable_offset() {
         store_bytes: 1,
         index_bytes: 1,
     };
-    let trim =
-        Request::Trim { log: log(), before: Offset(3), segments: (0..3).map(segment).collect() };
+    let trim = Request::Trim {
+        log: log(),
+        before: Offset(3),
+        segments: (0..3).map(segment).collect(),
+        is_requested: false,
+    };
     assert!(matches!(decider.decide(&trim).await, Outcome::Trimmed(Offset(1))));
     decider.decide(&end(TransactionOutcome::Abort)).await;
     assert!(matches!(decider.decide(&trim).await, Outcome::Trimmed(Offset(3))));

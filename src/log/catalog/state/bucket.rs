@@ -51,12 +51,13 @@ impl Catalog {
     /// The catalog of a backup: the logs with their settings, cursors, numbers and baselines, and the transactional
     /// ids.
     pub(crate) fn for_backup(&self) -> Catalog {
-        let without_eviction = |log: &LogEntry| {
+        let as_copied = |log: &LogEntry| {
             let mut log = log.clone();
             log.eviction = Eviction::default();
+            log.swap_end = Offset(0);
             log
         };
-        let catalog = Catalog::of(self.logs().map(without_eviction), []).with_transactions_of(self);
+        let catalog = Catalog::of(self.logs().map(as_copied), []).with_transactions_of(self);
         Catalog { baselines: self.baselines_for_copies(), ..catalog }
     }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::staging::topics_of;
 use super::{Catalog, log_bytes};
-use crate::log::base::types::{CatalogError, LogId, LogName, TransactionError};
+use crate::log::base::types::{CatalogError, LogId, LogName, Offset, TransactionError};
 use crate::log::catalog::change::Edit;
 use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::successor::Successor;
@@ -65,8 +65,16 @@ impl Catalog {
                 .extend(consumers.iter().map(|it| (*it, Edit::SetGroup((*it).to_owned(), None))));
         }
         let freed_bytes = live.into_iter().map(log_bytes).sum();
-        let published = self.published_entries(&Vec::from_iter(&merged), freed_bytes)?;
+        let mut published = self.published_entries(&Vec::from_iter(&merged), freed_bytes)?;
+        let ends = BTreeMap::from_iter(entries.iter().map(|log| (log.id, log.swap_end)));
+        published.iter_mut().for_each(|log| log.swap_end = ends[&log.id]);
         Ok([Edit::Replace(published)].into_iter().chain(removals.into_values()).collect())
+    }
+
+    pub(super) fn forget_swap(&mut self, name: &LogName) {
+        if let Some(log) = self.logs.get_mut(name) {
+            log.swap_end = Offset(0);
+        }
     }
 
     /// The live logs of the topics that these logs belong to.

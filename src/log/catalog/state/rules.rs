@@ -75,6 +75,9 @@ impl Catalog {
                 self.find(name, Some(*id))?;
                 Edit::Number(name.clone(), NumberEdit::Forget(saved.clone()))
             }
+            Change::ForgetSwap(name, id) => {
+                Edit::ForgetSwap(self.find(name, Some(*id))?.name.clone())
+            }
             Change::Use(feature) => Edit::Use(*feature),
             Change::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),

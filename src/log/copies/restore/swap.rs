@@ -41,9 +41,14 @@ impl Swap {
         self.successors.iter().map(restored).collect()
     }
 
-    pub(crate) fn change(&self) -> Change {
+    /// The server `stores_ends` unless an older release has to be able to read its catalog.
+    pub(crate) fn change(&self, stores_ends: bool) -> Change {
+        let mut successors = self.successors.clone();
+        for log in &mut successors {
+            log.entry.swap_end = if stores_ends { log.offsets.end } else { Offset(0) };
+        }
         let live = self.live.iter().map(|log| log.entry.clone()).collect();
-        Change::Replace { successors: self.successors.clone(), live }
+        Change::Replace { successors, live }
     }
 }
 

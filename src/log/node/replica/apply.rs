@@ -222,6 +222,7 @@ impl Replica {
             | Command::SetBucket(_)
             | Command::SetEviction(_)
             | Command::DeleteRecords(_)
+            | Command::ForgetSwap
             | Command::Use(_)
             | Command::SetBaselines(_)
             | Command::SetTransaction(..) => {}

@@ -56,6 +56,8 @@ pub(crate) enum Command<'a> {
     SetEviction(Eviction),
     /// Hides the records below this offset from readers. Unlike `Trim`, it changes no segment.
     DeleteRecords(Offset),
+    /// Resets the log's `swap_end`.
+    ForgetSwap,
     /// Notes that appends may have this feature from now on. It carries the default log's id.
     Use(StoredFeature),
     /// Replaces the baselines of all logs. It carries the default log's id.
@@ -102,6 +104,7 @@ impl<'a> Round<'a> {
             Edit::SetBucket(state) => Command::SetBucket(state),
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
             Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
+            Edit::ForgetSwap(_) => Command::ForgetSwap,
             Edit::Use(feature) => Command::Use(feature),
             Edit::Stage(log) => Command::Stage(log),
             Edit::Publish(log) => Command::Publish(log),
@@ -168,6 +171,7 @@ impl<'a> Command<'a> {
             Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
             Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
+            Command::ForgetSwap => Edit::ForgetSwap(log.clone()),
             Command::Use(feature) => Edit::Use(*feature),
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
@@ -224,6 +228,7 @@ impl<'a> Command<'a> {
                 message.message(14, |message| eviction.write(message))
             }
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
+            Command::ForgetSwap => message.number(24, 1),
             Command::Use(feature) => message.number(feature.mark().command, 1),
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
             Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
@@ -275,6 +280,7 @@ impl<'a> Command<'a> {
             message.message(20, pack)?,
             StoredFeature::read_mark(message, |mark| mark.command)?.map(Command::Use),
             message.message(23, codec::read_logs)?.map(Command::Replace),
+            message.flag(24)?.then_some(Command::ForgetSwap),
         ];
 
         let mut commands = fields.into_iter().flatten();

@@ -17,6 +17,10 @@
 //!
 //! A partition whose records are evicted starts their download, and counts as empty. Their arrival ends the wait.
 //!
+//! `topics restore --replace` may set a group back to records that retention is about to remove. So until the start of
+//! a log passes the end that it had at the swap, a fetch below the start continues at the start. After
+//! `OFFSET_OUT_OF_RANGE`, a default consumer would jump to the end, over the records of the replaced topic.
+//!
 //! At either isolation level, a fetch gets only records below the stable offset, and no aborted ones. So no batch is
 //! marked as transactional, and the list of aborted transactions is always empty.
 
@@ -31,14 +35,14 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use self::attempt::{Attempt, Partition};
 use super::topic_ids::with_names;
-use crate::log::{BatchCodec, Offset};
+use crate::log::{BatchCodec, Catalog, LogName, Offset, StoredFeature};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::fetch_session::FetchSession;
 use crate::server::kafka::partition_read::Found;
 use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
-use crate::service::{Arrival, ServiceError};
+use crate::service::{Arrival, LogHandle, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::request::{Fetch, FetchPartition, SessionUse};
@@ -144,14 +148,34 @@ async fn partitions_in_turn(
 ) -> Arc<[Partition]> {
     let mut logs = watched.resolve(call, topics).await.into_iter();
     let mut partitions = Vec::with_capacity(logs.len());
-    for (topic, (_, requests)) in topics.iter().enumerate() {
+    let catalog = call.set.backend.cached_catalog().filter(|it| it.uses(StoredFeature::SwapEnds));
+    for (topic, (name, requests)) in topics.iter().enumerate() {
+        let swapped =
+            catalog.as_deref().and_then(|catalog| Some((catalog, call.topic_name(name).ok()?)));
         for (&request, log) in requests.iter().zip(logs.by_ref()) {
-            partitions.push(Partition { topic, place: partitions.len(), request, log });
+            let swap_end = swapped.as_ref().and_then(|(catalog, topic)| {
+                swap_end(catalog, topic, request, &log.as_ref().ok()?.1)
+            });
+            let swap_end = swap_end.unwrap_or_default();
+            partitions.push(Partition { topic, place: partitions.len(), request, log, swap_end });
         }
     }
     partitions
         .sort_by_cached_key(|it| it.log.as_ref().ok().map(|(_, log)| watched.order.rank(log.id)));
     partitions.into()
+}
+
+/// The `swap_end` of a partition's log. It isn't looked up for a consumer at the end, as most are.
+fn swap_end(
+    catalog: &Catalog,
+    topic: &LogName,
+    request: FetchPartition,
+    log: &LogHandle,
+) -> Option<Offset> {
+    if request.offset >= log.readable().end.0.cast_signed() {
+        return None;
+    }
+    Some(catalog.find(&topic.partition(request.index)?, Some(log.id)).ok()?.swap_end)
 }
 
 /// Undoes the order of [`partitions_in_turn`].

@@ -37,7 +37,10 @@ impl CatalogBallast {
 
     fn may_free_space(&self, change: &Change) -> bool {
         match change {
-            Change::SetBucket(_) | Change::SetEviction(..) | Change::DeleteRecords(..) => true,
+            Change::SetBucket(_)
+            | Change::SetEviction(..)
+            | Change::DeleteRecords(..)
+            | Change::ForgetSwap(..) => true,
             Change::Transaction(
                 _,
                 TransactionChange::End { .. } | TransactionChange::Abort { .. },

@@ -70,7 +70,8 @@ pub(super) fn print(
 
 /// Warns of the records that are in neither place, and names the clients that need attention.
 pub(super) fn warn(run: &Replacement<'_>) {
-    let loses_records = run.plan.as_ref().is_some_and(|plan| plan.loses_records());
+    let may_jump =
+        run.plan.as_ref().is_some_and(|plan| plan.loses_records() && !plan.guards_clients());
     for topic in &run.topics {
         warn_of_missing(topic);
         warn_of_partitions(topic);
@@ -91,7 +92,7 @@ pub(super) fn warn(run: &Replacement<'_>) {
                 topic.name
             );
         }
-        if loses_records {
+        if may_jump {
             warn_of_retention(entries.iter().zip(successors.iter().map(|log| log.first_live)));
         }
     }

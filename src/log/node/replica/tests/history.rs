@@ -183,7 +183,7 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
             unreachable!("the model has neither definitions nor transactions")
         }
         Command::SetBucket(_) | Command::SetEviction(_) => unreachable!("the model has no bucket"),
-        Command::DeleteRecords(_) => unreachable!("the model only trims"),
+        Command::DeleteRecords(_) | Command::ForgetSwap => unreachable!("the model only trims"),
         Command::SetBaselines(_) => unreachable!("the model has no size limits"),
         Command::Use(_) => {
             unreachable!("the model has no stored batches")

@@ -28,11 +28,22 @@ pub(super) struct Partition {
     pub(super) place: usize,
     pub(super) request: FetchPartition,
     pub(super) log: Result<WatchedLog, Failure>,
+    /// The log's end when it replaced a live one, or 0.
+    pub(super) swap_end: Offset,
+}
+
+impl Partition {
+    /// Where a read that is to begin at `offset` begins, if the log starts at `log_start`.
+    fn continued(&self, offset: Offset, log_start: Offset) -> Offset {
+        if log_start <= self.swap_end { offset.max(log_start) } else { offset }
+    }
 }
 
 /// The next read of an attempt.
 struct PlannedRead {
     read: PartitionRead,
+    /// The consumer's position. The read may begin later; see [`Partition::continued`].
+    position: Offset,
     /// The index of the watched log.
     number: usize,
     bounds: Bounds,
@@ -139,11 +150,18 @@ impl Attempt {
             if let Some(planned) = failed {
                 match planned.read.read_elsewhere().await {
                     Ok(fetched) => self.add_records(planned, fetched),
+                    Err(ServiceError::OutOfRange { .. }) if self.is_overtaken(&planned.read) => {}
                     Err(error) => self.add_result(Err(error.into())),
                 }
             }
         }
         Ok(self)
+    }
+
+    /// Whether retention has passed the start of the next partition's read, which can begin again further on.
+    fn is_overtaken(&self, read: &PartitionRead) -> bool {
+        let partition = &self.partitions[self.found.len()];
+        partition.continued(read.from, read.log.readable().start) > read.from
     }
 
     /// Reads this partition and those after it from the disk. Stops at the first read that fails, and returns it. Also
@@ -196,7 +214,14 @@ impl Attempt {
         }
         let own_limit = request.max_bytes.max(0) as usize;
         Ok(Some(PlannedRead {
-            read: self.plan(log, from, bounds.stable, own_limit, codec),
+            read: self.plan(
+                log,
+                partition.continued(from, bounds.log_start),
+                bounds.stable,
+                own_limit,
+                codec,
+            ),
+            position: from,
             number: *number,
             bounds,
             has_all_room: self.room() >= own_limit.min(self.max_bytes),
@@ -209,7 +234,7 @@ impl Attempt {
             self.downloads.push(download);
             return self.add_result(Ok((planned.bounds, fetched)));
         }
-        let fetched = self.count(fetched, from, stable);
+        let fetched = self.count(fetched, planned.position, stable);
         // The few records that fit into the rest of a response don't count as a turn.
         if fetched.next >= stable || (planned.has_all_room && fetched.next > from) {
             self.served.push(log.id);

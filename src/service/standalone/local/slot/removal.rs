@@ -64,9 +64,18 @@ impl Slot {
         };
         // A cycle may see the new start before the truncation returns, or only later.
         note_truncation();
+        let old_start = self.info().lowest;
         let trimmed = self.trim(offset);
         note_truncation();
-        trimmed
+
+        let start = trimmed?;
+        if let Some((owner, entry)) = self.owner.as_ref().zip(self.entry())
+            && entry.swap_end > Offset(0)
+            && start > old_start
+        {
+            owner.commit(Change::ForgetSwap(entry.name, entry.id))?;
+        }
+        Ok(start)
     }
 
     /// Evicts the sealed segments that lie wholly below `before`.

@@ -4,7 +4,7 @@
 
 use super::{Direct, swap};
 use crate::log::copies::restore::{Chunk, RestoreStep, RestoredLog};
-use crate::log::{CatalogError, Log, LogError, LogId, LogName};
+use crate::log::{CatalogError, Log, LogError, LogId, LogName, StoredFeature};
 use crate::service::standalone::local_set::slots::Slots;
 use crate::service::{Backend, DiskLevel, DiskUse, ServiceError};
 use crate::wire::v1::RestoreDisk;
@@ -17,6 +17,7 @@ impl Direct {
         if step.needs_space() {
             self.check_disk()?;
         }
+        let stores_ends = self.may_store(StoredFeature::SwapEnds);
         let level = self.storage.disk.borrow().clone();
         self.alter(move |slots| match step {
             RestoreStep::Begin(logs) => begin(slots, &logs),
@@ -28,7 +29,7 @@ impl Direct {
             RestoreStep::Publish(logs) => publish(slots, &logs),
             RestoreStep::Swap(request) => {
                 finish_all(slots, &request.restored())?;
-                swap::swap(slots, &request)
+                swap::swap(slots, &request, stores_ends)
             }
             RestoreStep::Cancel(topics) => {
                 slots.execute(&slots.directory.catalog()?.plan_cancellation(&topics))

@@ -14,9 +14,9 @@ use crate::service::standalone::local::slot::Slot;
 use crate::service::standalone::local_set::slots::Slots;
 
 /// The staged logs have to be durable. The caller keeps all other changes of logs out.
-pub(super) fn swap(slots: &Slots, request: &Swap) -> Result<(), LogError> {
+pub(super) fn swap(slots: &Slots, request: &Swap, stores_ends: bool) -> Result<(), LogError> {
     let catalog = slots.directory.catalog()?;
-    let change = request.change();
+    let change = request.change(stores_ends);
     let entries = Vec::from_iter(request.successors.iter().map(|log| &log.entry));
     if catalog.has_published(&entries) {
         return slots.directory.commit(change);
