@@ -47,6 +47,7 @@ impl NewerTopic {
             offsets: log.restored.offsets.clone(),
             first_live: log.restored.offsets.end,
             keeps_offsets: false,
+            holes_end: None,
         }));
         let newer = Vec::from_iter(self.logs.iter().map(|log| &log.entry));
         for (log, entry) in logs.iter_mut().zip(Successor::merge_cursors(&successors, &newer, &[]))

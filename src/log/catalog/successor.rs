@@ -1,7 +1,7 @@
 //! A log that takes the place of a live one, and the cursors that it gets.
 //!
 //! Invariant: a reader may repeat records, but skips none that it had yet to read, be it in the backup or in the live
-//! topic.
+//! topic. A group that can't have missed anything keeps its live offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -20,6 +20,8 @@ pub(crate) struct Successor {
     pub(crate) first_live: Offset,
     /// Whether those records have kept their partitions and offsets.
     pub(crate) keeps_offsets: bool,
+    /// If the records keep their offsets: the live log has had all of them from here on. `None` if that isn't known.
+    pub(crate) holes_end: Option<Offset>,
 }
 
 type Cursors = BTreeMap<String, Cursor>;
@@ -40,11 +42,21 @@ impl Successor {
         let backed_up = successors.iter().flat_map(|log| log.entry.cursors());
         let older_groups =
             BTreeSet::from_iter(backed_up.filter(|it| it.is_group).map(|it| it.name.as_str()));
+        let has_missed_nothing =
+            |group: &&str| successors.iter().all(|log| log.was_whole_for(group));
+        let staying = BTreeSet::from_iter(older_groups.iter().copied().filter(has_missed_nothing));
 
         let merged = |log: &Successor| {
             let mut cursors = log.live_cursors(&live_by_name, &of_any_partition);
+            let of_groups =
+                cursors.values().filter(|it| !it.is_foreign && staying.contains(it.name.as_str()));
+            let kept = Vec::from_iter(of_groups.cloned());
             log.add_consumers(&mut cursors, consumers);
             log.add_backup(&mut cursors, &older_groups);
+            for live in kept {
+                let hold = cursors.get(&live.name).is_some_and(|merged| merged.hold);
+                cursors.insert(live.name.clone(), Cursor { hold, is_group: true, ..live });
+            }
             // A consumer below the start would jump to the end, and one beyond the end would skip new records.
             log.entry.with_cursors(cursors.into_values().map(|cursor| Cursor {
                 offset: cursor.offset.max(log.offsets.start).min(log.offsets.end),
@@ -52,6 +64,13 @@ impl Successor {
             }))
         };
         successors.iter().map(merged).collect()
+    }
+
+    /// Whether the live log has had every record from a group's offset in the backup on. Otherwise the group may have
+    /// jumped, even if no restored record lies ahead of that offset.
+    fn was_whole_for(&self, group: &str) -> bool {
+        let offset = self.entry.cursor(group).map_or(Offset(0), |cursor| cursor.offset);
+        self.keeps_offsets && self.holes_end.is_some_and(|end| end <= offset)
     }
 
     /// The live topic's cursors, in this log's offsets.

@@ -8,7 +8,7 @@ use crate::backup::restore::server::Server;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::restore::live::{Conversion, Part, records};
 use crate::log::copies::restore::{ChunkHead, CopiedLog};
-use crate::log::{Frames, LogEntry, LogName, LogSummary, Offset};
+use crate::log::{Frames, LogEntry, LogName, LogSummary, ONLY_GAPS, Offset};
 
 /// One partition of a live topic.
 pub(crate) struct LiveLog<'a> {
@@ -29,6 +29,8 @@ pub(crate) struct LiveLog<'a> {
     pub(super) has_waiting_records: bool,
     /// Whether a merge has met a record that the backup lacks.
     pub(super) has_own_records: bool,
+    /// The end of the last offsets so far whose records the log lacks, whatever has removed them.
+    pub(super) holes_end: Offset,
 }
 
 impl<'a> LiveLog<'a> {
@@ -73,6 +75,7 @@ impl<'a> LiveLog<'a> {
             conversion: Conversion { outcomes, baseline: None, counts_all: false },
             has_waiting_records: false,
             has_own_records: false,
+            holes_end: found.lowest,
             found,
         })
     }
@@ -90,6 +93,9 @@ impl<'a> LiveLog<'a> {
             match self.server.frames(&self.entry, range.clone()).map_err(RestoreError::Read) {
                 Ok(frames) => {
                     self.check_continued(&frames, range.start)?;
+                    if frames.compacted_to > ONLY_GAPS {
+                        self.holes_end = self.holes_end.max(frames.compacted_to.min(frames.end()));
+                    }
                     return Ok(self.conversion.chunk_of(&frames, range.start)?);
                 }
                 Err(error) if error.is(Rejection::OutOfRange) => {

@@ -77,6 +77,9 @@ pub(super) fn merge_next(
     live.has_own_records |= merged.n_own > 0;
     let is_lost = of_live.0.n_lost == of_live.0.end.since(start);
     let is_intact = !is_removed && !is_damaged && !is_lost;
+    if !is_intact || merged.n_filled > 0 {
+        live.holes_end = live.holes_end.max(merged.head.end);
+    }
     Ok(Step { merged, live_frames: of_live.1, is_damaged, is_intact })
 }
 

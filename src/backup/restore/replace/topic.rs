@@ -37,6 +37,8 @@ pub(crate) struct Topic<'a> {
     limits: Vec<NewLimits>,
     schema_ids: SchemaIds,
     server_limit: Option<u64>,
+    /// Whether the swap is told where the live logs lack records, so that it lets the other groups stay.
+    tells_holes: bool,
     /// The number of live offsets that are marked as lost, and that the new logs leave out.
     pub(crate) n_dropped_lost: u64,
     /// The number of damaged offsets that stay empty, because they are compacted or aborted in the backup.
@@ -92,6 +94,7 @@ impl<'a> Topic<'a> {
             first_live: Vec::new(),
             limits: Vec::new(),
             server_limit: None,
+            tells_holes: false,
             n_dropped_lost: 0,
             n_emptied: 0,
             n_superseded: 0,
@@ -206,6 +209,7 @@ impl<'a> Topic<'a> {
         let n_logs = if keeps_offsets { self.live.len() } else { self.sources.len() };
         self.logs = staged.take(n_logs).collect();
         self.server_limit = plan.server_limit();
+        self.tells_holes = keeps_offsets && plan.guards_clients();
         for (number, Sent { log, .. }) in self.logs.iter().enumerate() {
             let live = self.live.get_mut(if keeps_offsets { number } else { 0 });
             let settings = live.as_ref().map_or(log.entry.settings, |live| live.entry.settings);
@@ -338,18 +342,20 @@ impl<'a> Topic<'a> {
 
     /// The new logs as they are now, with the backup's cursors.
     pub(super) fn successors(&self) -> Vec<Successor> {
-        let successor = |(Sent { log, .. }, first_live): (&Sent, &Offset)| {
+        let successor = |(number, Sent { log, .. }): (usize, &Sent)| {
+            let live = if self.tells_holes { self.live.get(number) } else { None };
             // An open transaction may hold the copy back before one of the backup's cursors.
             let within =
                 |it: &Cursor| Cursor { offset: it.offset.min(log.offsets.end), ..it.clone() };
             Successor {
                 entry: log.entry.with_cursors(log.entry.cursors().map(within)),
                 offsets: log.offsets.clone(),
-                first_live: *first_live,
+                first_live: self.first_live[number],
                 keeps_offsets: self.keeps_offsets(),
+                holes_end: live.map(|live| live.holes_end.max(live.readable.start)),
             }
         };
-        self.logs.iter().zip(&self.first_live).map(successor).collect()
+        self.logs.iter().enumerate().map(successor).collect()
     }
 
     /// The new logs with the cursors that the swap gives them, unless a consumer commits just before it. `groups` are

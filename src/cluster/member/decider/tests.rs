@@ -162,7 +162,13 @@ fn copy(offset: u64) -> Request {
 fn swap(end: u64) -> Request {
     let end = Offset(end);
     let offsets = Offset(0)..end;
-    let successor = Successor { entry: staged(), offsets, first_live: end, keeps_offsets: true };
+    let successor = Successor {
+        entry: staged(),
+        offsets,
+        first_live: end,
+        keeps_offsets: true,
+        holes_end: None,
+    };
     let entry = LogEntry::new(log().0, log().1, LogSettings::default());
     let live = vec![CopiedLog { entry, end, last_tag: None }];
     Request::Restore(RestoreStep::Swap(Swap {

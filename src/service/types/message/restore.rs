@@ -42,6 +42,7 @@ impl extended::ReplaceTopicsRequest {
                 log: Some(log),
                 first_live_offset: successor.first_live.0,
                 keeps_offsets: successor.keeps_offsets,
+                holes_end_offset: successor.holes_end.map(|end| end.0),
             }
         });
         let live = swap.live.iter().map(|log| extended::ReplacedLog {
@@ -65,6 +66,7 @@ impl extended::ReplaceTopicsRequest {
             offsets: log.offsets,
             first_live: Offset(message.first_live_offset),
             keeps_offsets: message.keeps_offsets,
+            holes_end: message.holes_end_offset.map(Offset),
         });
         let mut live = Vec::new();
         for log in &self.live {

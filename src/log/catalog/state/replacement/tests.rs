@@ -27,7 +27,13 @@ fn entry(partition: i32, cursors: &[Cursor]) -> LogEntry {
 fn successor(partition: i32, cursors: &[Cursor], keeps_offsets: bool) -> Successor {
     let mut entry = entry(partition, cursors);
     entry.is_replacement = true;
-    Successor { entry, offsets: Offset(10)..Offset(100), first_live: Offset(50), keeps_offsets }
+    Successor {
+        entry,
+        offsets: Offset(10)..Offset(100),
+        first_live: Offset(50),
+        keeps_offsets,
+        holes_end: None,
+    }
 }
 
 /// The offsets of a cursor, by partition.

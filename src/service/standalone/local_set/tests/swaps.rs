@@ -37,7 +37,13 @@ async fn prepare() -> (Server, Swap) {
         let chunk = Chunk::new(ChunkHead::gap(offsets.clone()), Vec::new()).unwrap();
         let step = RestoreStep::Append(entry.name.clone(), id, chunk);
         server.logs.backend.restore(step).await.unwrap();
-        successors.push(Successor { entry, offsets, first_live: Offset(0), keeps_offsets: true });
+        successors.push(Successor {
+            entry,
+            offsets,
+            first_live: Offset(0),
+            keeps_offsets: true,
+            holes_end: None,
+        });
     }
     (server, Swap { successors, live, may_pause: false })
 }
