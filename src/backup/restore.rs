@@ -6,7 +6,7 @@
 //!
 //! - `free_names`, `replace`: the runs for topics whose names are free, and for those that exist
 //! - `plan`, `transfer`: what both settle with the server, and how they send records
-//! - `newer`: where the records of a topic that was created again go
+//! - `newer`, `placement`: a topic that was created again, and where its records go
 //! - `uncopied`: the live records that a deletion would lose
 //! - `server`, `directory`, `options`: what the caller supplies
 
@@ -15,6 +15,7 @@ mod error;
 mod free_names;
 mod newer;
 mod options;
+mod placement;
 mod plan;
 mod replace;
 mod server;
@@ -24,8 +25,9 @@ mod uncopied;
 pub(crate) use self::directory::{SourceDir, restored};
 pub(crate) use self::error::RestoreError;
 pub(crate) use self::free_names::Restore;
-pub(crate) use self::newer::{Newer, NewerTopic, Placement, is_of};
+pub(crate) use self::newer::{Newer, NewerTopic};
 pub(crate) use self::options::Options;
+pub(crate) use self::placement::{Placement, is_of};
 pub(crate) use self::plan::{LeftOut, Plan};
 pub(crate) use self::replace::{Replacement, Topic};
 pub(crate) use self::server::Server;

@@ -28,7 +28,8 @@ pub enum Partitioner {
 
 impl Partitioner {
     /// All partitioners, in the order of the variants.
-    const ALL: [Partitioner; 3] = [Partitioner::Murmur2, Partitioner::Crc32, Partitioner::Fnv1a];
+    pub(crate) const ALL: [Partitioner; 3] =
+        [Partitioner::Murmur2, Partitioner::Crc32, Partitioner::Fnv1a];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {

@@ -8,6 +8,7 @@ use thiserror::Error;
 use crate::client::ClientError;
 use crate::decoding::DEFAULT_TOPIC;
 use crate::log::{CatalogError, LogError, LogName, Offset};
+use crate::records::partitioner::Partitioner;
 use crate::service::UPGRADE_NEEDED;
 use crate::text::error_class::ErrorClass;
 use crate::text::time::exact_duration;
@@ -87,6 +88,13 @@ pub(crate) enum RestoreError {
         "{log} may have removed delete markers before they were copied, so their keys could return"
     )]
     MissedMarkers { log: LogName },
+
+    #[error(
+        "topic {topic}: a newer record isn't in the partition that {} chooses for its key, as the backup's keys are, so \
+         deleted keys and old values could return",
+        fits.name()
+    )]
+    MisplacedKey { topic: LogName, fits: Partitioner },
 
     #[error("{log} would be compacted, but a live record has no key")]
     KeyRequired { log: LogName },

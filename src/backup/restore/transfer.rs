@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use super::directory::SourceDir;
 use super::error::RestoreError;
-use super::newer::{Newer, NewerTopic, is_of};
+use super::newer::{Newer, NewerTopic};
+use super::placement::is_of;
 use super::plan::Plan;
 use super::server::Server;
 use crate::backup::observer::Observer;

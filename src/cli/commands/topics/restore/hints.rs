@@ -61,6 +61,11 @@ impl From<RestoreError> for Failure {
             RestoreError::OtherSchema { .. } => unmet("backup_mismatch").hint(REGISTER_AGAIN),
             RestoreError::RemovedMarkers { .. } => unmet("deleted_keys").hint(ACCEPT_KEYS),
             RestoreError::MissedMarkers { .. } => unmet("deleted_keys"),
+            RestoreError::MisplacedKey { fits, .. } => unmet("deleted_keys").hint(format!(
+                "add --partitioner {} to move the newer records to the partitions of their keys, or --keep-partitions \
+                 if the producers name their partitions",
+                fits.name()
+            )),
             RestoreError::KeyRequired { .. } => unmet("key_required").hint("add --no-compact"),
             RestoreError::BeyondSize { .. } => {
                 unmet("beyond_retention").hint(raise("--retain-bytes"))
