@@ -20,7 +20,7 @@ use super::requests::peer_copy::record_lost;
 use super::runtime::machine::{now_us, spawn_blocking};
 use crate::cluster::requests::{bucket, truncation};
 use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
-use crate::log::{FrameForm, Log, LogError, LogId, Offset};
+use crate::log::{FrameForm, Log, LogError, LogId, LogName, Offset};
 use crate::service::{Record, ServiceError};
 use crate::wire::peers::peers_server::Peers;
 use crate::wire::peers::{self, Done, Route, entry};
@@ -377,6 +377,18 @@ impl Peers for PeersService {
         let request = request.into_inner();
         self.member(request.route)?;
         Ok(Response::new(bucket::respond(&self.state, &request).await))
+    }
+
+    async fn list_producers(
+        &self,
+        request: Request<peers::ProducersRequest>,
+    ) -> Result<Response<peers::ProducersResponse>, Status> {
+        let peers::ProducersRequest { route, topics } = request.into_inner();
+        self.member(route)?;
+        let topics = Vec::from_iter(topics.iter().filter_map(|name| LogName::new(name).ok()));
+        Ok(Response::new(peers::ProducersResponse {
+            producers: self.state.vitals.producers.of(&topics),
+        }))
     }
 
     async fn truncate(

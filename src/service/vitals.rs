@@ -3,10 +3,12 @@
 //! - `waits`: how long clients' requests have been waiting
 //! - `scrub_state`, `finding`: the progress of the scrub, and the damage that is known
 //! - `repairs`: a node's attempts to repair that damage
+//! - `producers`: the Kafka connections that have appended to each topic
 //! - `file_faults`: damage in other files than segments, such as the WAL
 
 mod file_faults;
 mod finding;
+mod producers;
 mod repairs;
 mod scrub_state;
 mod waits;
@@ -15,6 +17,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 pub(crate) use self::finding::Finding;
+pub(crate) use self::producers::{ProducedTopics, Producers};
 pub(crate) use self::scrub_state::{Position, ScrubState};
 pub(crate) use self::waits::{DiskWaits, RequestWait, Wait, Waits};
 use crate::locks::Mutex;
@@ -39,6 +42,7 @@ pub(crate) struct Safeguards {
 #[derive(Debug, Default)]
 pub(crate) struct Vitals {
     pub(crate) waits: Arc<Waits>,
+    pub(crate) producers: Producers,
     pub(crate) scrub: Option<Arc<ScrubState>>,
     pub(crate) safeguards: Safeguards,
     /// Whether it runs with `--registry`.

@@ -96,6 +96,20 @@ pub(crate) enum RestoreError {
     )]
     MisplacedKey { topic: LogName, fits: Partitioner },
 
+    /// The first check has found that the swap would guard the clients, and a later one hasn't.
+    #[error(
+        "a node hasn't reported its version since it has restarted, or has come back as an older one"
+    )]
+    OlderNode,
+
+    /// `clients` has the ids and addresses of the producers.
+    #[error(
+        "topic {topic} is compacted, and its running producers could go on with the old number of partitions, so \
+         their deletions would miss their keys: {}",
+        clients.join(", ")
+    )]
+    RunningProducers { topic: LogName, clients: Vec<String> },
+
     #[error("{log} would be compacted, but a live record has no key")]
     KeyRequired { log: LogName },
 

@@ -81,6 +81,11 @@ impl Placement {
         }
     }
 
+    /// Whether a record has got another partition, because its key chooses that.
+    pub(super) fn has_moved_key(&self) -> bool {
+        self.rule == Rule::ByKey && self.has_misplaced_key.get()
+    }
+
     /// The restored partition for a record with this key, which the newer topic has in `partition`.
     pub(super) fn place(&self, partition: u32, key: Option<&[u8]>) -> Result<u32, RestoreError> {
         let Router { n_partitions, partitioner, .. } = self.router;

@@ -23,9 +23,10 @@ use super::plan::{LeftOut, Plan};
 use super::server::Server;
 use super::transfer::{Destination, Transfer};
 use crate::backup::observer::Observer;
-use crate::log::GroupSummary;
 use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{MAX_PAUSE, RestoredLog, Swap};
+use crate::log::{GroupSummary, LogName};
+use crate::wire::extended::CheckRestoreResponse;
 
 /// A pass that is this short leaves so few records that the next one fits into a pause.
 const SHORT_PASS: Duration = Duration::from_secs(1);
@@ -38,6 +39,9 @@ const BETWEEN_ATTEMPTS: Duration = Duration::from_secs(5);
 pub(crate) struct Replacement<'a> {
     server: &'a dyn Server,
     backup: SourceDir<'a>,
+    options: &'a Options,
+    /// Whether the user knows of producers that the swap would mislead.
+    has_warned: bool,
     /// `None` if no topic lacks a record.
     pub(crate) plan: Option<Plan<'a>>,
     pub(crate) topics: Vec<Topic<'a>>,
@@ -75,6 +79,8 @@ impl<'a> Replacement<'a> {
         let mut run = Replacement {
             server,
             backup,
+            options,
+            has_warned: false,
             plan: None,
             topics: Vec::new(),
             unchanged: Vec::new(),
@@ -94,6 +100,7 @@ impl<'a> Replacement<'a> {
         run.leave_out_expired(&plan)?;
         run.topics.iter().try_for_each(|topic| topic.check_keys(options.accepts_loss))?;
         run.plan = Some(plan);
+        run.check_producers(true)?;
         Ok(run)
     }
 
@@ -149,6 +156,7 @@ impl<'a> Replacement<'a> {
         self.topics.iter_mut().try_for_each(|topic| topic.copy_start(destination, observer))?;
         if matches!(destination, Destination::DryRun { .. }) {
             self.copy(destination, observer)?;
+            self.check_producers(true)?;
             return self.topics.iter_mut().try_for_each(|topic| topic.reach_live_ends(destination));
         }
         let mut n_attempts = 1;
@@ -200,6 +208,11 @@ impl<'a> Replacement<'a> {
     }
 
     fn swap(&mut self, destination: Destination<'_>, may_pause: bool) -> Result<(), RestoreError> {
+        if self.plan.as_ref().is_some_and(|plan| plan.guards_clients() && plan.loses_records()) {
+            // The user gets no warning that groups may jump, so the server still has to prevent that.
+            self.check_guards(&self.topics[0].planned()[..1])?;
+        }
+        self.check_producers(self.options.accepts_loss)?;
         self.topics.iter_mut().try_for_each(|topic| topic.reach_live_ends(destination))?;
         let swap = Swap {
             successors: self.topics.iter().flat_map(Topic::successors).collect(),
@@ -207,6 +220,48 @@ impl<'a> Replacement<'a> {
             may_pause,
         };
         self.server.replace_topics(&swap).map_err(RestoreError::Step)
+    }
+
+    /// Repeats the first check for these logs, and fails unless the server still guards the clients.
+    fn check_guards(&self, logs: &[RestoredLog]) -> Result<CheckRestoreResponse, RestoreError> {
+        let checked = self.server.check_restore(logs, true).map_err(RestoreError::Step)?;
+        if checked.guards_clients { Ok(checked) } else { Err(RestoreError::OlderNode) }
+    }
+
+    /// Fails if the swap would mislead a producer that is connected, or `only_warns`.
+    ///
+    /// This needn't be a part of the swap. A producer that isn't listed yet has appended nothing that was copied, so its
+    /// first record lets the swap fail.
+    fn check_producers(&mut self, only_warns: bool) -> Result<(), RestoreError> {
+        if !self.plan.as_ref().is_some_and(Plan::guards_clients) || (only_warns && self.has_warned)
+        {
+            return Ok(());
+        }
+        let guarded = self.topics.iter().filter(|topic| topic.may_mislead_producers());
+        let firsts = Vec::from_iter(guarded.map(|topic| topic.planned().swap_remove(0)));
+        if firsts.is_empty() {
+            return Ok(());
+        }
+
+        let producers = self.check_guards(&firsts)?.producers;
+        for of_topic in producers.chunk_by(|one, next| one.topic == next.topic) {
+            let clients = of_topic.iter().map(|it| format!("{:?} at {}", it.client_id, it.address));
+            let risk = RestoreError::RunningProducers {
+                topic: LogName::new(&of_topic[0].topic)?,
+                clients: clients.collect(),
+            };
+            if !only_warns {
+                return Err(risk);
+            }
+            let advice = if self.options.accepts_loss {
+                "Restart them right after the swap"
+            } else {
+                "The swap fails unless they have stopped by then"
+            };
+            tracing::warn!("{risk}. {advice}");
+            self.has_warned = true;
+        }
+        Ok(())
     }
 
     /// Drops the staged logs. If a swap has succeeded unnoticed, nothing is staged any more.
@@ -220,5 +275,7 @@ impl<'a> Replacement<'a> {
 
 /// Whether a later attempt may succeed although this one has failed.
 fn may_pass(error: &RestoreError) -> bool {
-    error.is(Rejection::TopicBusy) || error.is(Rejection::TransactionOpen)
+    error.is(Rejection::TopicBusy)
+        || error.is(Rejection::TransactionOpen)
+        || matches!(error, RestoreError::RunningProducers { .. } | RestoreError::OlderNode)
 }

@@ -23,7 +23,7 @@ use crate::service::{
     Backend, BrokerInfo, BrokerWatch, BucketAction, BucketStatus, KafkaAddresses, Limits,
     LogHandle, LogRef, LogTable, Reply, Retention, ServiceError, TransactionCoordinator,
 };
-use crate::wire::extended::ServerHealth;
+use crate::wire::extended::{ConnectedProducer, ServerHealth};
 use crate::wire::peers;
 use crate::wire::v1::RestoreDisk;
 
@@ -204,6 +204,13 @@ impl Backend for Frontend {
 
     fn rejects_appends(&self) -> bool {
         self.member.disk.rejection_as_leader().is_some()
+    }
+
+    fn producers_at_leader<'a>(
+        &'a self,
+        topics: &'a [LogName],
+    ) -> Reply<'a, Option<Vec<ConnectedProducer>>> {
+        Box::pin(self.ask_for_producers(topics))
     }
 
     fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {

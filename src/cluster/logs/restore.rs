@@ -3,13 +3,16 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::frontend::Frontend;
+use crate::cluster::member::outcome::no_leader;
 use crate::cluster::member::request::Request;
-use crate::log::LogError;
+use crate::cluster::peers::channels::Lane;
 use crate::log::copies::restore::RestoreStep;
+use crate::log::{LogError, LogName};
 use crate::service::ServiceError;
+use crate::wire::extended::ConnectedProducer;
 use crate::wire::peers;
 use crate::wire::v1::RestoreDisk;
 
@@ -52,6 +55,25 @@ impl Frontend {
         }
         self.restored_bytes.fetch_add(n_bytes, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// See [`Backend::producers_at_leader`](crate::service::Backend::producers_at_leader).
+    pub(super) async fn ask_for_producers(
+        &self,
+        topics: &[LogName],
+    ) -> Result<Option<Vec<ConnectedProducer>>, ServiceError> {
+        let member = &self.member;
+        let leader = member.consensus.leader().ok_or_else(no_leader)?;
+        if leader == member.id() {
+            return Ok(None);
+        }
+        let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
+        let topics = topics.iter().map(ToString::to_string).collect();
+        let request = peers::ProducersRequest { route: Some(member.links.route(leader)), topics };
+        match timeout(REPORT_TIME, client.list_producers(request)).await {
+            Ok(Ok(response)) => Ok(Some(response.into_inner().producers)),
+            _ => Err(no_leader()),
+        }
     }
 
     /// The disks of this node, and of the peers that have reported theirs lately.

@@ -290,7 +290,9 @@ impl extended::logs_server::Logs for LogService {
         &self,
         request: Request<extended::RestoreRequest>,
     ) -> Responded<extended::CheckRestoreResponse> {
-        restore::check(self.set()?, &self.admission, request).await.map(Response::new)
+        restore::check(self.set()?, &self.logs.vitals.producers, &self.admission, request)
+            .await
+            .map(Response::new)
     }
 
     async fn set_cursors(

@@ -9,6 +9,7 @@ use crate::log::{CatalogError, Cursor, LogEntry, LogError};
 use crate::server::admission::{Action, Admission, Caller};
 use crate::service::Logs;
 use crate::service::audit::Event;
+use crate::service::vitals::Producers;
 use crate::wire::{extended, v1};
 
 pub(super) async fn begin(
@@ -28,11 +29,14 @@ pub(super) async fn begin(
 
 pub(super) async fn check(
     set: &Logs,
+    producers: &Producers,
     admission: &Admission,
     request: Request<v1::RestoreRequest>,
 ) -> Result<extended::CheckRestoreResponse, Status> {
     let logs = permitted_logs(admission, &request)?;
-    set.check_restore(logs, request.get_ref().accept_loss).await.map_err(|error| status(&error))
+    set.check_restore(logs, request.get_ref().accept_loss, producers)
+        .await
+        .map_err(|error| status(&error))
 }
 
 /// A server without named logs has no `set`. Only a caller with the permissions learns that.

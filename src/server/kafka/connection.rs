@@ -48,6 +48,7 @@ use crate::server::connection::slot_holder::SlotHolder;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::server::rejection_log::RejectedRequest;
+use crate::service::vitals::ProducedTopics;
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{Header, Other, Request, Software};
@@ -107,6 +108,7 @@ struct Connection<'a, S> {
     frames: FrameReader<'a>,
     in_flight: VecDeque<InFlight>,
     unacknowledged: Arc<Unacknowledged>,
+    produced: ProducedTopics<'a>,
     watched: Watched,
     fetch_session: FetchSession,
     awaited_offsets: AwaitedOffsets,
@@ -139,11 +141,13 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     slots: &SlotHolder,
     shutdown: Shutdown,
 ) {
+    let opened = broker.open_connection();
     let mut connection = Connection {
         stream: BufWriter::new(stream),
         frames: FrameReader::new(&broker.request_budget, broker.config.body_read_timeout),
         in_flight: VecDeque::new(),
         unacknowledged: Arc::default(),
+        produced: broker.logs.vitals.producers.connect(opened.number, client.address),
         watched: Watched::default(),
         fetch_session: FetchSession::default(),
         awaited_offsets: AwaitedOffsets::default(),
@@ -155,7 +159,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         codecs: ClientCodecs::default(),
         is_kafka_python: false,
         forgets_brokers: false,
-        opened: broker.open_connection(),
+        opened,
         broker,
         client,
         slots,
@@ -165,7 +169,11 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     if let End::Violation(reason) = connection.run().await {
         broker.rejections.warn_of_connection(client.address, &connection.header.client_id, &reason);
     }
-    if connection.drain().await.is_ok() && connection.stream.shutdown().await.is_ok() {
+    let is_drained = connection.drain().await.is_ok();
+    if connection.is_ending {
+        connection.produced.expect_retry();
+    }
+    if is_drained && connection.stream.shutdown().await.is_ok() {
         let _ =
             timeout(LINGER, tokio::io::copy(&mut connection.stream, &mut tokio::io::sink())).await;
     }
@@ -338,6 +346,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                     &Call { is_kafka_python: self.is_kafka_python, ..call },
                     request,
                     &self.unacknowledged,
+                    &mut self.produced,
                     &mut self.is_redirected,
                     out,
                 )

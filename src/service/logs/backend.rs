@@ -22,7 +22,7 @@ use crate::service::{
     BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
 };
 use crate::text::bucket_status::BucketStatus;
-use crate::wire::extended::ServerHealth;
+use crate::wire::extended::{ConnectedProducer, ServerHealth};
 use crate::wire::v1::RestoreDisk;
 
 pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
@@ -80,6 +80,14 @@ pub(crate) trait Backend: Send + Sync {
     /// The disks that a restore has to fit on, as far as they are known.
     fn restore_disks(&self) -> Reply<'_, Vec<RestoreDisk>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// The Kafka connections that have appended to these topics, if another server leads. `None` if this one does.
+    fn producers_at_leader<'a>(
+        &'a self,
+        _topics: &'a [LogName],
+    ) -> Reply<'a, Option<Vec<ConnectedProducer>>> {
+        Box::pin(async { Ok(None) })
     }
 
     /// Stores a group, or cursors, which may point beyond their logs. Fails with `no_leader` unless this server still

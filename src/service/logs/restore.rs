@@ -9,6 +9,7 @@ use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{
     Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings, StoredFeature,
 };
+use crate::service::vitals::Producers;
 use crate::service::{Retention, ServiceError};
 use crate::text::time::{display_time, exact_duration, now_us};
 use crate::text::words::{binary_bytes, exact_bytes};
@@ -21,10 +22,20 @@ impl Logs {
         &self,
         logs: Vec<RestoredLog>,
         accepts_loss: bool,
+        own_producers: &Producers,
     ) -> Result<extended::CheckRestoreResponse, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
         if !self.backend.may_store(RestoredLog::feature(&logs)) {
             return Err(LogError::UpgradeNeeded.into());
+        }
+
+        let guards_clients = self.backend.may_store(StoredFeature::SwapEnds);
+        let mut producers = Vec::new();
+        if guards_clients && logs.iter().any(|log| log.entry.is_replacement) {
+            let names = logs.iter().map(|log| &log.entry.name);
+            let topics = Vec::from_iter(names.filter(|name| name.partition_number() == 0).cloned());
+            let at_leader = self.backend.producers_at_leader(&topics).await?;
+            producers = at_leader.unwrap_or_else(|| own_producers.of(&topics));
         }
 
         let limits = self.backend.limits();
@@ -36,7 +47,8 @@ impl Logs {
             max_record_bytes: limits.max_record_bytes,
             compresses: self.backend.table().does_any_member_compress(),
             time_us: now_us(),
-            guards_clients: self.backend.may_store(StoredFeature::SwapEnds),
+            guards_clients,
+            producers,
             disks: self.backend.restore_disks().await?,
             ..extended::CheckRestoreResponse::default()
         };

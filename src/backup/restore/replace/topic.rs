@@ -165,6 +165,13 @@ impl<'a> Topic<'a> {
         Ok(())
     }
 
+    /// Whether a running producer could send a later deletion to another partition than the one that has its key.
+    pub(super) fn may_mislead_producers(&self) -> bool {
+        let Relation::CreatedAgain(placement) = &self.relation else { return false };
+        placement.guards_keys
+            && (self.live.len() != self.sources.len() || placement.has_moved_key())
+    }
+
     /// The new logs, as far as they can be known before any record is copied.
     pub(super) fn planned(&self) -> Vec<RestoredLog> {
         let mut logs = Vec::from_iter(self.sources.iter().map(|log| log.restored.clone()));

@@ -19,6 +19,7 @@ use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::blocking::spawn_blocking;
+use crate::service::vitals::ProducedTopics;
 use crate::service::{
     Append, Batch, LogHandle, NewRecord, PendingAppend, Producer, Records, ServiceError,
     SubmitError,
@@ -96,6 +97,7 @@ pub(in crate::server::kafka) async fn submit(
     call: &Call<'_>,
     request: Produce,
     unacknowledged: &Arc<Unacknowledged>,
+    produced: &mut ProducedTopics<'_>,
     is_redirected: &mut bool,
     out: Writer,
 ) -> Accepted {
@@ -127,6 +129,7 @@ pub(in crate::server::kafka) async fn submit(
             let ahead = decompressor.next().await;
             let submitted = match log {
                 Ok(log) => {
+                    topic.iter().for_each(|topic| produced.note(topic, call.client_id));
                     let name = topic.as_ref().ok().and_then(|topic| topic.partition(index));
                     let name = name.unwrap_or_default();
                     submit_batch(call, id, &name, &log, bytes, ahead, is_pipelined).await

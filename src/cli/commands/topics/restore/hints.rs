@@ -8,7 +8,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::log::{CatalogError, LogError};
-use crate::service::ServiceError;
+use crate::service::{ServiceError, UPGRADE_NEEDED};
 
 const STAYS_HIDDEN: &str = "unfinished topics stay hidden until you repeat this command, or run `proglog topics restore --cancel NAME`";
 const MEND_FIRST: &str = "mend that first, or restore the topic under another name with --as NAME";
@@ -18,6 +18,8 @@ const KEEP_COMPACTION: &str = "the backup has compacted these offsets, so turn t
                                --no-compact, or restore beside the topic with --as";
 const REGISTER_AGAIN: &str = "save the response to `GET /schemas`, stop the producers, delete the topic and restore it; \
                               then register the saved schemas again, which gives them their ids back";
+const STOP_PRODUCERS: &str =
+    "stop them until the swap is done, or add --accept-loss and restart them right after it";
 const ACCEPT_KEYS: &str = "add --accept-loss to restore the older records, and to accept that deleted keys may return with them";
 
 impl From<RestoreError> for Failure {
@@ -66,6 +68,8 @@ impl From<RestoreError> for Failure {
                  if the producers name their partitions",
                 fits.name()
             )),
+            RestoreError::RunningProducers { clients, .. } => unmet("deleted_keys").hint(STOP_PRODUCERS).field("clients", clients),
+            RestoreError::OlderNode => unmet(UPGRADE_NEEDED),
             RestoreError::KeyRequired { .. } => unmet("key_required").hint("add --no-compact"),
             RestoreError::BeyondSize { .. } => {
                 unmet("beyond_retention").hint(raise("--retain-bytes"))

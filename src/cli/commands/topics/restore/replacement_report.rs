@@ -103,7 +103,7 @@ fn warn_of_partitions(topic: &Topic<'_>) {
     if n_before > 0 && n_before != topic.logs.len() {
         tracing::warn!(
             "topic {} goes from {} to {}. Running producers use the old number until they renew their metadata, so \
-             restart them after the swap if the order of a key matters",
+             restart them after the swap if the topic is compacted, or if the order of a key matters",
             topic.name,
             counted(n_before as u64, "partition"),
             topic.logs.len()
