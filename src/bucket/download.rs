@@ -25,6 +25,11 @@ pub(super) async fn root(bucket: &Bucket) -> Result<VersionedRoot, LogError> {
     Err(LogError::BucketRejected { reason })
 }
 
+/// The times of the bucket's states, the oldest first.
+pub(crate) async fn state_times(bucket: &Bucket) -> Result<Vec<u64>, LogError> {
+    Ok(states::times(&root(bucket).await?.root))
+}
+
 /// The catalog of a manifest. There is none before the first upload of all logs has finished.
 pub(super) fn catalog(bucket: &Bucket, manifest: &Manifest) -> Result<Arc<Catalog>, LogError> {
     manifest.catalog.clone().ok_or_else(|| states::unfinished(bucket, manifest.id))

@@ -41,6 +41,7 @@ mod verify;
 
 pub(crate) use arrival::Arrival;
 pub(crate) use client::{Bucket, VersionedRoot};
+pub(crate) use download::state_times;
 pub(crate) use manifest_cache::ManifestCache;
 pub(crate) use piece_cache::PieceCache;
 pub(crate) use piece_file::{Access, PieceFile};

@@ -43,6 +43,8 @@ pub(crate) enum Scope {
     All,
     /// One log or topic, into an independent directory.
     Only(LogName),
+    /// Whole topics, into an independent directory.
+    Topics(Vec<LogName>),
     /// All logs, for a server that continues the backup.
     TakeOver,
 }
@@ -71,6 +73,19 @@ impl Restore {
         at_us: Option<u64>,
         dir: &Path,
     ) -> Result<Restore, LogError> {
+        let begun =
+            backup::is_incomplete(dir).then(|| CatalogReader::open(dir)?.load()).transpose()?;
+        let begun = begun.and_then(|catalog| catalog.bucket.as_ref()?.attempts.first().copied());
+        Restore::choose(bucket, scope, at_us, begun).await
+    }
+
+    /// Chooses the newest manifest up to a time. Without a time, the one that a restore has `begun` with goes first.
+    pub(crate) async fn choose(
+        bucket: Arc<Bucket>,
+        scope: Scope,
+        at_us: Option<u64>,
+        begun: Option<ObjectId>,
+    ) -> Result<Restore, LogError> {
         let mut root = download::root(&bucket).await?;
         let mut inventory = None;
         let mut purpose = states::Purpose::Reading;
@@ -84,15 +99,14 @@ impl Restore {
         }
 
         let chosen = states::choose(&bucket, &root.root, at_us, purpose).await?;
-        let begun =
-            backup::is_incomplete(dir).then(|| CatalogReader::open(dir)?.load()).transpose()?;
-        let begun = begun.and_then(|catalog| catalog.bucket.as_ref()?.attempts.first().copied());
         let wanted = if at_us.is_some() { chosen } else { begun.unwrap_or(chosen) };
         let manifest = bucket.manifest(wanted).await?;
         let catalog = download::catalog(&bucket, &manifest)?;
 
-        let is_selected = |log: &&LogEntry| {
-            if let Scope::Only(only) = &scope { only.covers(&log.name) } else { true }
+        let is_selected = |log: &&LogEntry| match &scope {
+            Scope::Only(only) => only.covers(&log.name),
+            Scope::Topics(topics) => topics.contains(&log.name.topic_name()),
+            Scope::All | Scope::TakeOver => true,
         };
         let restored = |log: &LogEntry| {
             restored_entry(log, &manifest.logs[&log.id].copy, scope == Scope::TakeOver)
@@ -127,6 +141,27 @@ impl Restore {
     /// The number of offsets that are downloaded.
     pub(crate) fn n_records(&self) -> u64 {
         self.logs.iter().map(|log| self.copy_of(log).end.since(self.first_local(log))).sum()
+    }
+
+    /// The size of the objects with these logs' records. The increments may have those of other logs, too.
+    pub(crate) fn object_bytes(&self) -> u64 {
+        let copies = || self.logs.iter().map(|log| self.copy_of(log));
+        let mut n_bytes: u64 =
+            copies().flat_map(|copy| &copy.packs).map(|pack| pack.info.n_bytes).sum();
+        if copies().any(|copy| copy.unpacked.is_some()) {
+            n_bytes += self.manifest.increments.iter().map(|it| it.n_bytes).sum::<u64>();
+        }
+        n_bytes
+    }
+
+    /// The times of the bucket's states, the oldest first.
+    pub(crate) fn state_times(&self) -> Vec<u64> {
+        states::times(&self.root.root)
+    }
+
+    /// The time of the last state that has the same topic as this one, if the topic has got more records by then.
+    pub(crate) async fn later_state_of(&self, topic: &LogName) -> Result<Option<u64>, LogError> {
+        states::last_with_more(&self.bucket, &self.root.root, &self.manifest, topic).await
     }
 
     /// Writes the directory, which has to be new or hold the same unfinished restore. `progress` gets the number of

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 
 use super::client::Bucket;
-use crate::log::copies::bucket::{Committed, Key, Root};
-use crate::log::{LogError, ObjectId};
+use crate::log::copies::bucket::{Committed, Key, Manifest, Root};
+use crate::log::{LogError, LogId, LogName, ObjectId};
 use crate::text::time::display_time;
 
 /// What a state is chosen for.
@@ -75,6 +75,47 @@ async fn first_of_cut(
         }
     }
     Ok(first)
+}
+
+/// The times of the states, the oldest first.
+pub(super) fn times(root: &Root) -> Vec<u64> {
+    let mut times = Vec::from_iter(root.manifests().map(|it| it.cut_us).filter(|time| *time > 0));
+    times.sort_unstable();
+    times.dedup();
+    times
+}
+
+/// The time of the last state that has a topic under the same id as `chosen`, if its logs end later there.
+pub(super) async fn last_with_more(
+    bucket: &Bucket,
+    root: &Root,
+    chosen: &Manifest,
+    topic: &LogName,
+) -> Result<Option<u64>, LogError> {
+    let Some((id, n_offsets)) = extent_of(chosen, topic) else { return Ok(None) };
+    let mut later = Vec::from_iter(root.manifests().filter(|it| it.cut_us > chosen.cut_us));
+    later.sort_by_key(|state| state.cut_us);
+
+    // An id never returns once it is gone, so a binary search does. There may be thousands of states.
+    let mut unknown = &later[..];
+    let mut found = None;
+    while let Some(state) = unknown.get(unknown.len() / 2) {
+        match extent_of(&bucket.manifest(state.id).await?, topic) {
+            Some((later_id, n_later)) if later_id == id => {
+                found = (n_later > n_offsets).then_some(state.cut_us);
+                unknown = &unknown[unknown.len() / 2 + 1..];
+            }
+            _ => unknown = &unknown[..unknown.len() / 2],
+        }
+    }
+    Ok(found)
+}
+
+/// The id of a topic's first log, and the sum of the ends of its logs.
+fn extent_of(manifest: &Manifest, topic: &LogName) -> Option<(LogId, u128)> {
+    let catalog = manifest.catalog.as_ref()?;
+    let logs = catalog.logs_of_topic(topic).filter_map(|log| manifest.logs.get(&log.id));
+    Some((catalog.get(topic).ok()?.id, logs.map(|log| u128::from(log.copy.end.0)).sum()))
 }
 
 /// The error for a backup that has no state yet.

@@ -37,7 +37,7 @@ pub(crate) struct Plan<'a> {
 
 impl<'a> Plan<'a> {
     /// Asks the server whether it would take these logs.
-    pub(super) fn check(
+    pub(crate) fn check(
         server: &'a dyn Server,
         logs: &[RestoredLog],
         options: &'a Options,

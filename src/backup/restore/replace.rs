@@ -16,7 +16,7 @@ mod topic;
 use std::time::{Duration, Instant};
 
 pub(crate) use self::topic::Topic;
-use super::directory::{SourceDir, restored};
+use super::directory::SourceDir;
 use super::error::{Rejection, RestoreError};
 use super::options::Options;
 use super::plan::{LeftOut, Plan};
@@ -56,9 +56,9 @@ impl<'a> Replacement<'a> {
     /// Whether a topic exists, or has consumers. Otherwise an ordinary restore does the same, also on an older server.
     pub(crate) fn is_needed(
         server: &dyn Server,
-        sources: &[SourceLog],
+        logs: &[RestoredLog],
     ) -> Result<bool, RestoreError> {
-        match server.check_restore(&restored(sources), true).map_err(RestoreError::Step) {
+        match server.check_restore(logs, true).map_err(RestoreError::Step) {
             Ok(checked) => Ok(!checked.existing_topics.is_empty()),
             Err(error)
                 if error.is(Rejection::GroupActive) || error.is(Rejection::UpgradeNeeded) =>
@@ -69,8 +69,8 @@ impl<'a> Replacement<'a> {
         }
     }
 
-    /// Compares the live topics with the backup, and settles what is restored. This changes nothing.
-    pub(crate) fn plan(
+    /// Compares the live topics with the backup.
+    pub(crate) fn compare(
         server: &'a dyn Server,
         backup: SourceDir<'a>,
         sources: &[SourceLog],
@@ -92,16 +92,41 @@ impl<'a> Replacement<'a> {
             run.topics.push(Topic::compare(server, backup, logs.to_vec(), options)?);
         }
         run.drop_complete_topics()?;
-        if run.topics.is_empty() {
-            return Ok(run);
-        }
-
-        let plan = Plan::check(server, &run.planned(), options)?;
-        run.leave_out_expired(&plan)?;
-        run.topics.iter().try_for_each(|topic| topic.check_keys(options.accepts_loss))?;
-        run.plan = Some(plan);
-        run.check_producers(true)?;
         Ok(run)
+    }
+
+    /// The backup's topics that have been deleted, be their names free or taken again.
+    pub(crate) fn deleted_topics(&self) -> Vec<&LogName> {
+        let topics = self.topics.iter().chain(&self.unchanged);
+        topics.filter(|topic| topic.is_deleted()).map(|topic| &topic.name).collect()
+    }
+
+    /// The topics to which nothing but retention and compaction has happened since the backup. `checked` tells the
+    /// server's own retention.
+    pub(crate) fn intact_topics(
+        &mut self,
+        checked: &Plan<'_>,
+    ) -> Result<Vec<LogName>, RestoreError> {
+        let unchanged = self.unchanged.iter().filter(|topic| topic.has_same_ids());
+        let mut intact = Vec::from_iter(unchanged.map(|topic| topic.name.clone()));
+        for topic in &mut self.topics {
+            if topic.is_intact(checked)? {
+                intact.push(topic.name.clone());
+            }
+        }
+        Ok(intact)
+    }
+
+    /// Settles what is restored. This changes nothing.
+    pub(crate) fn plan(&mut self) -> Result<(), RestoreError> {
+        if self.topics.is_empty() {
+            return Ok(());
+        }
+        let plan = Plan::check(self.server, &self.planned(), self.options)?;
+        self.leave_out_expired(&plan)?;
+        self.topics.iter().try_for_each(|topic| topic.check_keys(self.options.accepts_loss))?;
+        self.plan = Some(plan);
+        self.check_producers(true)
     }
 
     /// Drops the topics that have all the backup's records, so that repeating the command changes nothing.

@@ -6,6 +6,7 @@
 //! - `readable_records` counts the intact records that a repair would discard.
 //! - `blocking_client` wraps the async gRPC client for synchronous commands.
 //! - `running_server` finds the server that has a directory.
+//! - `download_folder` is a private folder that is removed when the program ends.
 //! - `temporary_file` writes files of keys and users, so that they appear whole.
 
 pub(super) mod file_limit;
@@ -20,6 +21,8 @@ pub(super) mod unfinished_copy;
 
 #[cfg(feature = "program")]
 pub(super) mod blocking_client;
+#[cfg(feature = "program")]
+pub(super) mod download_folder;
 #[cfg(feature = "program")]
 pub(super) mod running_server;
 #[cfg(feature = "program")]

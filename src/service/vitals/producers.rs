@@ -78,8 +78,8 @@ impl ProducedTopics<'_> {
         }
     }
 
-    /// Keeps the entries for as long as a swap's pause lasts, since the client is going to send its batches again. A pause
-    /// closes the connections that meet it, and would otherwise hide them from the swap.
+    /// Keeps the entries for as long as a swap's pause lasts, since the client is going to send its batches again. A
+    /// pause closes the connections that meet it, and would otherwise hide them from the swap.
     pub(crate) fn expect_retry(&mut self) {
         let mut all = self.all.0.lock();
         all.retain(|_, producer| producer.is_listed());

@@ -23,6 +23,8 @@ use crate::log::copies::restore::live::{Merged, records};
 use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{ChunkHead, CopiedLog, RestoredLog};
 use crate::log::{Cursor, GroupSummary, LogEntry, LogName, Offset, Successor};
+use crate::service::Retention;
+use crate::text::time::now_us;
 
 pub(crate) struct Topic<'a> {
     pub(crate) name: LogName,
@@ -112,23 +114,8 @@ impl<'a> Topic<'a> {
             return Ok(true);
         }
 
-        let mut n_superseded = 0;
-        for (source, live) in self.sources.iter().zip(&mut self.live) {
-            let mut reader = self.backup.read(|dir| source.open(dir, None))?;
-            let mut rest = source.offsets().start..source.end.min(live.readable.end);
-            let compacts = source.restored.entry.settings.compact;
-            while !rest.is_empty() {
-                let step =
-                    merge_next(self.backup, Some(&mut reader), live, rest.clone(), compacts)?;
-                check_same(&step.merged, live)?;
-                let n_futile = step.n_superseded(compacts);
-                if step.is_damaged || step.merged.n_filled > n_futile {
-                    return Ok(true);
-                }
-                n_superseded += n_futile;
-                rest.start = step.merged.head.end;
-            }
-        }
+        let starts = Vec::from_iter(self.sources.iter().map(|source| source.offsets().start));
+        let Some(n_superseded) = self.count_superseded(&starts)? else { return Ok(true) };
 
         // Each run of a backup copies the settings, so a compacted backup doesn't show that compaction is intended.
         self.n_superseded = n_superseded;
@@ -139,6 +126,70 @@ impl<'a> Topic<'a> {
             });
         }
         Ok(false)
+    }
+
+    /// Compares each log with its backup from an offset on, and counts the records that compaction has removed. `None`
+    /// if a log lacks any other record.
+    fn count_superseded(&mut self, starts: &[Offset]) -> Result<Option<u64>, RestoreError> {
+        let mut n_superseded = 0;
+        for ((source, live), start) in self.sources.iter().zip(&mut self.live).zip(starts) {
+            let mut reader = self.backup.read(|dir| source.open(dir, None))?;
+            let mut rest = *start..source.end.min(live.readable.end);
+            let compacts = source.restored.entry.settings.compact;
+            while !rest.is_empty() {
+                let step =
+                    merge_next(self.backup, Some(&mut reader), live, rest.clone(), compacts)?;
+                check_same(&step.merged, live)?;
+                let n_futile = step.n_superseded(compacts);
+                if step.is_damaged || step.merged.n_filled > n_futile {
+                    return Ok(None);
+                }
+                n_superseded += n_futile;
+                rest.start = step.merged.head.end;
+            }
+        }
+        Ok(Some(n_superseded))
+    }
+
+    /// Whether the live logs are the very ones that the backup has copied.
+    pub(super) fn has_same_ids(&self) -> bool {
+        self.keeps_offsets()
+            && self
+                .sources
+                .iter()
+                .zip(&self.live)
+                .all(|(source, live)| source.entry.id == live.entry.id)
+    }
+
+    /// Whether the backup's topic has been deleted, and no restore has brought it back. Any topic continues a backup
+    /// without records, so only the ids tell then.
+    pub(super) fn is_deleted(&self) -> bool {
+        !self.keeps_offsets()
+            || (!self.has_same_ids() && self.sources.iter().all(|source| source.end == Offset(0)))
+    }
+
+    /// Whether the live topic is the one that the backup has copied, and lacks only what its retention or its compaction
+    /// removes.
+    pub(super) fn is_intact(&mut self, plan: &Plan<'_>) -> Result<bool, RestoreError> {
+        if !self.has_same_ids() {
+            return Ok(false);
+        }
+        let mut starts = Vec::new();
+        for (source, live) in self.sources.iter().zip(&self.live) {
+            let Retention { max_age, max_bytes } =
+                plan.retention_of(&source.restored.entry.settings);
+            let mut expired_to = Offset(0);
+            // A size limit promises to keep only seven eighths of itself.
+            if max_bytes.is_some_and(|max| live.stored_bytes() >= max - max / 8) {
+                expired_to = live.found.lowest;
+            } else if let Some(age) = max_age {
+                let oldest_us =
+                    now_us().saturating_sub(age.as_micros().try_into().unwrap_or(u64::MAX));
+                expired_to = self.backup.read(|dir| source.end_of_older(dir, oldest_us))?;
+            }
+            starts.push(expired_to.min(live.found.lowest).max(source.offsets().start));
+        }
+        Ok(self.count_superseded(&starts)?.is_some())
     }
 
     /// Fails if the live topic has removed delete markers that the backup never got.

@@ -1,6 +1,8 @@
-//! `proglog topics restore`: brings topics from a directory into a running server. `backup/restore` is its engine.
+//! `proglog topics restore`: brings topics from a directory or a bucket into a running server. `backup/restore` is
+//! its engine.
 
 mod args;
+mod bucket;
 mod directory;
 mod engine;
 mod groups;
@@ -10,26 +12,31 @@ mod replacement_report;
 mod report;
 mod uncopied;
 
+use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::io::Write;
+use std::path::Path;
 
 use serde_json::json;
 
 pub(super) use self::args::RestoreArgs;
+use self::bucket::State;
 use self::directory::LockedDir;
 use self::engine::Progress;
 use self::hints::explain;
 use self::report::Report;
-use crate::backup::restore::{Newer, Plan, Replacement, Restore, SourceDir};
-use crate::bucket::BucketUrl;
+use crate::backup::restore::{
+    Newer, Options, Plan, Replacement, Restore, RestoreError, SourceDir, restored,
+};
 use crate::cli::commands::restore::removed::{self, Removed};
 use crate::cli::commands::restore::source::Choice;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
 use crate::cli::system::blocking_client::BlockingClient;
+use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::source::SourceLog;
-use crate::log::{LogError, LogName};
+use crate::log::{LogEntry, LogError, LogId, LogName, LogSettings};
 use crate::service::UPGRADE_NEEDED;
 use crate::text::words::named;
 
@@ -43,46 +50,108 @@ pub(super) fn run(
     if args.cancel {
         return cancel(&connect()?.0, args, context, out);
     }
-    let choice = Choice {
-        topics: &args.topics,
-        ids: &args.ids,
-        includes_deleted: args.include_deleted,
-        accepts_loss: args.accept_loss,
-    };
     let options = args.options();
-    let dir = LockedDir::open(args.backup_dir(), &choice, context)?;
-    let backup = dir.source()?;
-    let sources = dir.examine(&args.topics, &options.alterations)?;
-    let newer = newer::open(args, backup, &sources, context)?;
-    let newer = match &newer {
-        Some((dir, topics)) => Some(Newer { dir: dir.source()?, topics }),
-        None => None,
+    let Some(url) = args.bucket_url() else {
+        return Command { args, options: &options, bucket: None, context }.run(
+            args.backup_dir(),
+            || Ok(connect()?.0),
+            out,
+        );
     };
 
     let server = connect()?.0;
-    let place = Place::Server(server.client.address().to_owned());
-    let command = Command { args, dir: &dir, place, context };
-    let failed = |error| explain(error, args);
-    if args.replace && Replacement::is_needed(&server, &sources).map_err(failed)? {
-        command
-            .replace(Replacement::plan(&server, backup, &sources, &options).map_err(failed)?, out)
-    } else {
-        command
-            .restore(Restore::plan(&server, backup, sources, newer, &options).map_err(failed)?, out)
-    }
+    let checked = check_server(&server, args, &options).map_err(|error| explain(error, args))?;
+    let state = State::choose(&args.bucket, url, &args.topics, context)?;
+    let (dir, _folder) = state.download(args.accept_loss, context)?;
+    let command = Command { args, options: &options, bucket: Some((&state, &checked)), context };
+    command.run(&dir, || Ok(&server), out).map_err(|error| state.explain(error, &dir))
 }
 
-/// What it takes to carry out a planned run, and to report on it.
+/// Makes those checks of the server that need no records, so that nothing is downloaded in vain.
+fn check_server<'a>(
+    server: &'a BlockingClient,
+    args: &RestoreArgs,
+    options: &'a Options,
+) -> Result<Plan<'a>, RestoreError> {
+    let first_log = |topic: &LogName| {
+        let name = args.new_name.as_ref().unwrap_or(topic).clone();
+        RestoredLog {
+            entry: LogEntry::new(name, LogId::random(), LogSettings::default()),
+            ..RestoredLog::default()
+        }
+    };
+    let mut logs = Vec::from_iter(args.topics.iter().map(first_log));
+    let is_replacement = args.replace && Replacement::is_needed(server, &logs)?;
+    logs.iter_mut().for_each(|log| log.entry.is_replacement = is_replacement);
+    Plan::check(server, &logs, options)
+}
+
+/// What it takes to carry out a run, and to report on it.
 struct Command<'a> {
     args: &'a RestoreArgs,
-    dir: &'a LockedDir,
-    place: Place,
+    options: &'a Options,
+    /// The state that was downloaded, and what the server has said before that.
+    bucket: Option<(&'a State, &'a Plan<'a>)>,
     context: &'a Context,
 }
 
 impl Command<'_> {
-    fn restore(&self, mut run: Restore<'_>, out: &mut impl Write) -> anyhow::Result<()> {
-        let Command { args, dir, context, .. } = *self;
+    /// Restores from a directory. A bad one is reported before the server is needed.
+    fn run<S: Borrow<BlockingClient>>(
+        &self,
+        path: &Path,
+        connect: impl FnOnce() -> Result<S, Failure>,
+        out: &mut impl Write,
+    ) -> anyhow::Result<()> {
+        let Command { args, options, context, .. } = *self;
+        let choice = Choice {
+            topics: &args.topics,
+            ids: &args.ids,
+            includes_deleted: args.include_deleted,
+            accepts_loss: args.accept_loss,
+        };
+        let dir = LockedDir::open(path, &choice, context)?;
+        let backup = dir.source()?;
+        let sources = dir.examine(&args.topics, &options.alterations)?;
+        let newer = newer::open(args, backup, &sources, context)?;
+        let newer = match &newer {
+            Some((dir, topics)) => Some(Newer { dir: dir.source()?, topics }),
+            None => None,
+        };
+
+        let server = connect()?;
+        let server: &BlockingClient = server.borrow();
+        let place = Place::Server(server.client.address().to_owned());
+        let failed = |error| explain(error, args);
+        if args.replace && Replacement::is_needed(server, &restored(&sources)).map_err(failed)? {
+            let run = Replacement::compare(server, backup, &sources, options).map_err(failed)?;
+            self.replace(run, &dir, &place, out)
+        } else {
+            let run = Restore::plan(server, backup, sources, newer, options).map_err(failed)?;
+            self.restore(run, &dir, &place, out)
+        }
+    }
+
+    fn restore(
+        &self,
+        mut run: Restore<'_>,
+        dir: &LockedDir,
+        place: &Place,
+        out: &mut impl Write,
+    ) -> anyhow::Result<()> {
+        let Command { args, context, .. } = *self;
+        // A topic under another name is only for a look, so a second run can follow.
+        if let Some((state, _)) = self.bucket
+            && args.new_name.is_none()
+        {
+            let is_free = |topic: &&LogName| {
+                run.plan.existing_topics().iter().all(|taken| taken != topic.as_str())
+            };
+            state.check_not_early(
+                &Vec::from_iter(args.topics.iter().filter(is_free)),
+                args.accept_loss,
+            )?;
+        }
         let removed = find_removed(&run.plan, dir.source()?, &run.sources)?;
         removed::check(&removed, args.accept_loss)?;
         let logs =
@@ -99,12 +168,28 @@ impl Command<'_> {
             left_out: &run.left_out,
             is_dry_run: args.dry_run,
             existing_topics: run.plan.existing_topics(),
+            state_time: self.bucket.map(|(state, _)| state.time()),
         };
-        Ok(report.print(&self.place, context, out)?)
+        report.print(place, context, out)?;
+        self.advise_flush();
+        Ok(())
     }
 
-    fn replace(&self, mut run: Replacement<'_>, out: &mut impl Write) -> anyhow::Result<()> {
-        let Command { args, dir, context, .. } = *self;
+    fn replace(
+        &self,
+        mut run: Replacement<'_>,
+        dir: &LockedDir,
+        place: &Place,
+        out: &mut impl Write,
+    ) -> anyhow::Result<()> {
+        let Command { args, context, .. } = *self;
+        let failed = |error| explain(error, args);
+        if let Some((state, checked)) = self.bucket {
+            state.check_not_early(&run.deleted_topics(), args.accept_loss)?;
+            state
+                .check_not_late(&run.intact_topics(checked).map_err(failed)?, args.topics.len())?;
+        }
+        run.plan().map_err(failed)?;
         let mut removed = Vec::new();
         if let Some(plan) = &run.plan {
             for topic in &run.topics {
@@ -112,7 +197,7 @@ impl Command<'_> {
             }
         }
         removed::check(&removed, args.accept_loss)?;
-        run.run(&Progress::new(context, args.dry_run)).map_err(|it| explain(it, args))?;
+        run.run(&Progress::new(context, args.dry_run)).map_err(failed)?;
 
         replacement_report::warn(&run);
         let report = Report {
@@ -122,8 +207,22 @@ impl Command<'_> {
             left_out: &run.left_out,
             is_dry_run: args.dry_run,
             existing_topics: &[],
+            state_time: self.bucket.map(|(state, _)| state.time()),
         };
-        Ok(replacement_report::print(&report, &run, &self.place, context, out)?)
+        replacement_report::print(&report, &run, place, context, out)?;
+        if !run.topics.is_empty() {
+            self.advise_flush();
+        }
+        Ok(())
+    }
+
+    fn advise_flush(&self) {
+        if self.bucket.is_some() && !self.args.dry_run {
+            self.context.note(
+                "the server's bucket has the restored records only once it has uploaded them again; \
+                 `proglog bucket flush` does that now",
+            );
+        }
     }
 }
 
@@ -183,12 +282,19 @@ fn check(args: &RestoreArgs) -> Result<&str, Failure> {
         return Err(Failure::usage("--as renames only one topic")
             .hint("restore the others in a run of their own"));
     }
-    if let Some(url) = args.backup_dir().to_str().filter(|text| BucketUrl::is_meant(text)) {
-        let hint = format!(
-            "`proglog -d DIR restore {url} --log {}` copies a topic into one",
-            args.topics[0]
-        );
-        return Err(Failure::usage("--from takes a directory, not a bucket").hint(hint));
+    match args.bucket_url() {
+        Some(_) if !args.ids.is_empty() => {
+            return Err(Failure::usage("--id is for a backup in a directory")
+                .hint("--at chooses the copy in a bucket"));
+        }
+        Some(_) if args.append_from.is_some() => {
+            let hint = "add --replace in its place, or first download the topic with `proglog -d DIR restore URL --log NAME`";
+            return Err(Failure::usage("--append-from is for a backup in a directory").hint(hint));
+        }
+        None if args.bucket.at.is_some() => {
+            return Err(Failure::usage("--at is for a backup in a bucket: s3://NAME/PREFIX"));
+        }
+        _ => {}
     }
     args.server.server.as_deref().ok_or_else(|| {
         Failure::usage("`topics restore` needs a running server")

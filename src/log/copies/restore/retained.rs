@@ -46,6 +46,15 @@ fn with_one_segment(limit: u64) -> u64 {
 }
 
 impl SourceLog {
+    /// The offset after the last record that is from before a time.
+    pub(crate) fn end_of_older(
+        &self,
+        dir: &CatalogReader,
+        time_us: u64,
+    ) -> Result<Offset, LogError> {
+        self.open(dir, None)?.end_of_older(self.offsets().start, time_us)
+    }
+
     /// Raises the start of the restored log past the records that the server would remove. Returns their offsets.
     pub(crate) fn leave_out_expired(
         &mut self,

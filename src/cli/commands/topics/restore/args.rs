@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::parser::ValueSource;
 use clap::{ArgGroup, ArgMatches, Args};
 
+use super::bucket::BucketArgs;
 use crate::backup::restore::Options;
+use crate::bucket::BucketUrl;
 use crate::cli::commands::restore::source::parse_id;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::{Setting, age, retained_bytes};
@@ -20,7 +22,10 @@ it again, or run it with --cancel. Transactions that are open in the directory c
 
 Without --replace, the topics' names have to be free, and their consumers stopped. With it, a live
 topic is swapped for one that has both the backup's records and its own, while its clients run. Its
-appends pause for a moment, and its groups go back to the backup's offsets.
+appends pause for a moment, and groups that may have missed records go back to the backup's offsets.
+
+From a bucket, the topics are first downloaded into a private folder in TMPDIR, or else in /var/tmp,
+which is removed at the end. The AWS_* variables need to allow only reading.
 
 With --output json, each entry of `topics` has `name`, `partitions`, `records`, `newer_records`,
 `undecided_records`, `lost_offsets`, `groups` and `logs`. `deleted_records` has the offsets that the
@@ -29,8 +34,10 @@ backup hides, `revived_records` those that come back although its source had rem
 With --replace, `newer_records` are those of the live topic, each topic has `keeps_offsets` and
 `cursors`, too. `unchanged_topics` names those that stay as they are, and `compacted_records` counts
 the backup's records that compaction has removed from each topic, and would remove again.
+From a bucket, `state_time` has the time of the saved state.
 
 Examples:
+  proglog topics restore orders --from s3://backups/proglog --at 2026-01-31T08:00:00Z --replace --server log-a:8400
   proglog topics restore orders --from /backup/proglog --replace --dry-run --server log-a:8400
   proglog topics restore orders --from /backup/proglog --replace --server log-a:8400
   proglog topics restore orders payments --from /backup/proglog --server log-a:8400
@@ -45,16 +52,19 @@ pub(crate) struct RestoreArgs {
     #[arg(value_name = "NAME", required = true, value_parser = LogName::parse_topic)]
     pub(super) topics: Vec<LogName>,
 
-    /// The directory of a backup, or of a stopped standalone server
+    /// The directory of a backup or of a stopped standalone server, or a bucket: s3://NAME/PREFIX
     #[arg(long, value_name = "DIR", required_unless_present = "cancel")]
     from: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(super) bucket: BucketArgs,
 
     /// Replace the topics if they exist, and keep all their records; their clients may go on
     #[arg(long, conflicts_with = "new_name")]
     pub(super) replace: bool,
 
     /// Drop what an interrupted restore of the topics has left on the server; a live topic stays as it is
-    #[arg(long, conflicts_with_all = ["from", "replace", "dry_run", "append_from", "new_name"])]
+    #[arg(long, conflicts_with_all = ["from", "at", "replace", "dry_run", "append_from", "new_name"])]
     pub(super) cancel: bool,
 
     /// Make every check and read every record, but change nothing; the topics may still exist
@@ -119,6 +129,11 @@ impl RestoreArgs {
     /// The backup's directory. Only `--cancel` goes without one.
     pub(super) fn backup_dir(&self) -> &Path {
         self.from.as_deref().unwrap_or(Path::new(""))
+    }
+
+    /// The value of `--from`, if it names a bucket.
+    pub(super) fn bucket_url(&self) -> Option<&str> {
+        self.backup_dir().to_str().filter(|text| BucketUrl::is_meant(text))
     }
 
     pub(super) fn options(&self) -> Options {

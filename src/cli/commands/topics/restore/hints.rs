@@ -68,7 +68,9 @@ impl From<RestoreError> for Failure {
                  if the producers name their partitions",
                 fits.name()
             )),
-            RestoreError::RunningProducers { clients, .. } => unmet("deleted_keys").hint(STOP_PRODUCERS).field("clients", clients),
+            RestoreError::RunningProducers { clients, .. } => {
+                unmet("deleted_keys").hint(STOP_PRODUCERS).field("clients", clients)
+            }
             RestoreError::OlderNode => unmet(UPGRADE_NEEDED),
             RestoreError::KeyRequired { .. } => unmet("key_required").hint("add --no-compact"),
             RestoreError::BeyondSize { .. } => {

@@ -55,7 +55,7 @@ pub(super) fn print(
         sentences
             .push(format!("nothing to restore: no record of the backup is missing in {topics}"));
     }
-    place.print_result(out, context.output, &sentences.join("; "), &document)?;
+    place.print_result(out, context.output, &report.with_state(sentences.join("; ")), &document)?;
     if context.is_json() {
         return Ok(());
     }

@@ -25,6 +25,8 @@ pub(super) struct Report<'a> {
     pub(super) left_out: &'a [LeftOut],
     pub(super) is_dry_run: bool,
     pub(super) existing_topics: &'a [String],
+    /// The time of the bucket's state that the records come from.
+    pub(super) state_time: Option<String>,
 }
 
 impl Report<'_> {
@@ -40,7 +42,7 @@ impl Report<'_> {
             topics.iter().map(|logs| describe_topic(logs)).unzip();
         let document = self.document(&documents);
         let verb = if self.is_dry_run { "would restore" } else { "restored" };
-        let sentence = format!("{verb} {}", sentences.join("; "));
+        let sentence = self.with_state(format!("{verb} {}", sentences.join("; ")));
         place.print_result(out, context.output, &sentence, &document)?;
         if self.is_dry_run && !context.is_json() {
             topics.iter().try_for_each(|logs| print_settings(logs, context, out))?;
@@ -59,14 +61,26 @@ impl Report<'_> {
         let left_out = self.left_out.iter().map(|(log, offsets)| {
             json!({"log": log.as_str(), "first_offset": offsets.start.0, "end_offset": offsets.end.0})
         });
-        json!({
+        let mut document = json!({
             "topics": topics,
             "deleted_records": Vec::from_iter(self.deleted.iter().map(Deleted::to_json)),
             "revived_records": Vec::from_iter(self.removed.iter().map(Removed::to_json)),
             "left_out": Vec::from_iter(left_out),
             "dry_run": self.is_dry_run,
             "existing_topics": self.existing_topics,
-        })
+        });
+        if let Some(time) = &self.state_time {
+            document["state_time"] = time.as_str().into();
+        }
+        document
+    }
+
+    /// Adds the time of the bucket's state to the sentence of a result.
+    pub(super) fn with_state(&self, sentence: String) -> String {
+        match &self.state_time {
+            Some(time) => format!("{sentence}; the backup is the bucket's state of {time}"),
+            None => sentence,
+        }
     }
 
     fn warn_of_left_out(&self) {
