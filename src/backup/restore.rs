@@ -19,6 +19,8 @@ mod placement;
 mod plan;
 mod replace;
 mod server;
+#[cfg(test)]
+mod tests;
 mod transfer;
 mod uncopied;
 

@@ -1,7 +1,7 @@
 //! Tests a backup on a simulated disk, where the process is killed or the power fails before one file system call after
 //! the other. By default only a sample of the calls is tried; `PROGLOG_SAMPLE=1` tries them all.
 
-mod caller;
+pub(super) mod caller;
 #[cfg(feature = "program")]
 mod kafka_copy;
 mod races;

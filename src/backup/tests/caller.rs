@@ -87,7 +87,7 @@ impl Source for Directory<'_> {
     }
 }
 
-pub(super) struct Silent;
+pub(in crate::backup) struct Silent;
 
 impl Observer for Silent {
     fn note(&self, _: &str) {}
