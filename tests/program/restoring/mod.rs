@@ -7,6 +7,7 @@
 //! - `dry_runs`, `space`: what a restore checks first, and what it does to spare the disk
 //! - `newer`: `--append-from`
 //! - `replacing`: `--replace` and `--cancel`; `mending`: `--replace` on a damaged topic
+//! - `positions`, `keys`: that a swap lets no group skip records, and no deleted key return
 //! - `backups`: backups that are unfinished, or have more than their source
 //! - `rescue`: reading a directory that has lost records or its catalog
 //!
@@ -14,8 +15,10 @@
 
 mod backups;
 mod dry_runs;
+mod keys;
 mod mending;
 mod newer;
+mod positions;
 mod records;
 mod rejections;
 mod replacing;

@@ -27,7 +27,7 @@ fn back_up(scene: &Scene, flags: &str) -> Vec<Value> {
     read(scene)
 }
 
-fn create_again(scene: &Scene, flags: &str) {
+pub(super) fn create_again(scene: &Scene, flags: &str) {
     scene.run("topics delete t --yes").success();
     scene.run(&format!("topics create t {flags}")).success();
 }

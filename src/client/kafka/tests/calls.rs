@@ -111,6 +111,15 @@ fn a_failing_range_does_not_stop_the_others() {
 }
 
 #[test]
+fn a_response_that_begins_after_the_wanted_offset_is_out_of_range() {
+    let cluster = Cluster::start();
+    cluster.script.lock().late_start = Some(("codecs", 1));
+    let mut expected = Vec::from(TOPICS.map(whole));
+    expected[1] = Err(KafkaErrorKind::OutOfRange { offset: 0 });
+    assert_eq!(read(&cluster.client(Duration::ZERO), &whole_topics()), expected);
+}
+
+#[test]
 fn empty_responses_are_never_taken_for_a_gap() {
     let cluster = Cluster::start();
     for (is_compacted, retry_for, expected) in [

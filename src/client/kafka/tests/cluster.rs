@@ -37,6 +37,8 @@ pub(super) struct Script {
     pub(super) failing: Option<(&'static str, i16)>,
     /// Whether a response has all batches of a partition, or only the next one.
     pub(super) sends_all: bool,
+    /// A topic, and the log start offset that its responses have although they have records and no error.
+    pub(super) late_start: Option<(&'static str, i64)>,
     pub(super) n_fetches: usize,
     leader: usize,
     ports: Vec<u16>,
@@ -140,8 +142,9 @@ impl Script {
             let error = if broker == self.leader { error } else { 6 };
             let n_batches = if self.sends_all { usize::MAX } else { 1 };
             let n_batches = if fault.is_some() { 0 } else { n_batches };
+            let start = self.late_start.filter(|(topic, _)| *topic == name).map(|(_, start)| start);
             out.string(&name).array(offsets, |out, offset| {
-                partition(out.i32(0).i16(error), &name, offset.cast_unsigned(), n_batches)
+                partition(out.i32(0).i16(error), &name, offset.cast_unsigned(), n_batches, start)
             })
         });
         Ok(())
@@ -154,6 +157,7 @@ fn partition<'a>(
     topic: &str,
     offset: u64,
     n_batches: usize,
+    log_start: Option<i64>,
 ) -> &'a mut Writer {
     let mut recorded = fetched(topic);
     let all = split(recorded.batches);
@@ -168,7 +172,9 @@ fn partition<'a>(
         !passed.any(|(_, batch)| is_abort_of(batch, aborted.producer))
     });
     let batches = all.iter().filter(|(offsets, _)| offsets.end > offset).take(n_batches);
-    out.i64(recorded.high_watermark).i64(recorded.last_stable).i64(recorded.log_start);
+    out.i64(recorded.high_watermark)
+        .i64(recorded.last_stable)
+        .i64(log_start.unwrap_or(recorded.log_start));
     out.array(&recorded.aborted, |out, it| out.i64(it.producer).i64(it.first_offset));
     out.bytes(&Vec::from_iter(batches.flat_map(|(_, batch)| batch.to_vec())))
 }

@@ -151,3 +151,21 @@ fn only_the_staged_log_can_be_deleted_and_that_leaves_the_live_one() {
     assert!(catalog.edits_of(&swap).is_err());
     catalog.edits_of(&deletion).unwrap();
 }
+
+#[test]
+fn a_group_stays_only_if_no_partition_has_a_hole_from_its_offset_in_the_backup_on() {
+    let names = ["whole", "one hole", "one partition"];
+    let live = [0, 1].map(|partition| entry(partition, &names.map(|name| group(name, 90))));
+    let held = Cursor { hold: true, ..group("whole", 50) };
+    let first = [held, group("one hole", 60), group("one partition", 60)];
+    let second = [group("whole", 70), group("one hole", 49), group("deleted", 80)];
+    let successors = [successor(0, &first, true), successor(1, &second, true)]
+        .map(|log| Successor { holes_end: Some(Offset(50)), ..log });
+
+    let merged = Successor::merge_cursors(&successors, &[&live[0], &live[1]], &[]);
+    assert_eq!(offsets(&merged, "whole"), [Some(90); 2]);
+    assert_eq!(merged[0].hold(), Some(Offset(90)));
+    assert_eq!(offsets(&merged, "one hole"), [Some(60), Some(49)]);
+    assert_eq!(offsets(&merged, "one partition"), [Some(60), Some(10)]);
+    assert_eq!(offsets(&merged, "deleted"), [None, Some(80)]);
+}

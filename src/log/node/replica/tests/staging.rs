@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::log::base::types::{LogId, LogName, Offset};
 use crate::log::catalog::{
-    Catalog, Checkpoint, Cursor, Edit, LogEntry, LogSettings, StoredLog, codec, tail,
+    Catalog, Checkpoint, Cursor, Edit, LogEntry, LogSettings, Release, StoredLog, codec, tail,
 };
 use crate::log::copies::restore::ChunkHead;
 use crate::log::node::replica::{Command, Round};
@@ -96,4 +96,37 @@ fn replacements_are_written_and_read_as_ever() {
     let bytes = round.encode();
     assert_golden("round-with-replacement", &bytes);
     assert_eq!(Round::decode(&bytes).unwrap(), round);
+}
+
+#[test]
+fn the_end_of_a_swap_is_written_and_read_as_ever() {
+    let name = LogName::new("t").unwrap();
+    let mut log = LogEntry::new(name.clone(), LogId(1), LogSettings::default());
+    log.swap_end = Offset(7);
+    let mut catalog = Catalog::default();
+    catalog.put(Edit::Replace(vec![log]));
+    let mut checkpoint = Checkpoint {
+        catalog: Arc::new(catalog.clone()),
+        ..Checkpoint::of_boundary(Boundary::default())
+    };
+    checkpoint.logs.insert(LogId(1), StoredLog::empty_at(Offset(7)));
+    assert_golden("checkpoint-with-swap-end", &checkpoint.encode().unwrap());
+    assert_eq!(Checkpoint::decode(&checkpoint.encode().unwrap()), Some(checkpoint));
+    assert_eq!(catalog.for_backup().rollback_obstacles(Release::V0_1_7), [""; 0]);
+
+    let edit = Edit::ForgetSwap(name.clone());
+    let mut round = Round::default();
+    round.push_edit(&catalog, edit.clone()).unwrap();
+    assert_golden("round-with-swap-end", &round.encode());
+    assert_eq!(Round::decode(&round.encode()).unwrap(), round);
+
+    let file = [codec::encode(&catalog).unwrap(), tail::encode(&[edit]).unwrap()].concat();
+    assert_golden("catalog-with-swap-end", &file);
+    let replayed = tail::replay(&file).unwrap().catalog;
+    assert_eq!(replayed.get(&name).unwrap().swap_end, Offset(0));
+    assert_eq!(
+        replayed.rollback_obstacles(Release::V0_1_7).len(),
+        1,
+        "a WAL may still have the end"
+    );
 }
