@@ -9,6 +9,7 @@ use serde_json::Value;
 use crate::broker::support::{
     Broker, TOPIC, block_on, large_uncompressed_batch, small_uncompressed_batch, until,
 };
+use crate::cli::support::Place;
 use crate::kafka::{Batch, Connection, Record};
 use crate::servers::{Servers, proglog, program};
 
@@ -17,6 +18,18 @@ const FLAG: &str = "--compatible-with=0.1.3";
 fn rollback(servers: &Servers, number: usize, command: &str) -> Value {
     let printed = block_on(servers.run(number, &format!("{command} --output json")));
     serde_json::from_str::<Value>(&printed.expect("a status")).expect("JSON")["rollback"].take()
+}
+
+/// Replaces a topic, which stores what version 0.1.7 can't read, unless a server stays compatible with it.
+fn replace_topic(servers: &Servers, topic: &str) {
+    let backup = Place::new();
+    backup.run(&format!("topics create {topic}")).success();
+    backup.run_with(&format!("append --topic {topic}"), b"old").success();
+    let run = |words: &str| {
+        backup.run(&format!("{words} --retry-for 1m --server {}", servers.grpc[0])).success()
+    };
+    run(&format!("topics create {topic}"));
+    run(&format!("topics restore {topic} --from log --replace"));
 }
 
 fn ten_records() -> Vec<u8> {
@@ -62,10 +75,35 @@ fn newer_features_are_off_until_the_flag_is_removed() {
 }
 
 #[test]
+fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
+    let flag = "--compatible-with=0.1.7";
+    let mut broker = Broker::start_with(&[flag]);
+    replace_topic(&broker.0, "first");
+    broker.0.flags[0].retain(|other| other != flag);
+    restart_without_flag(&mut broker.0, 0);
+    send_small_batch(&broker.0, 0);
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], true);
+    assert!(!broker.0.said(0).contains("rollback"));
+    replace_topic(&broker.0, "second");
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], false);
+    until("the end is logged", || broker.0.said(0).contains("rollback").then_some(()));
+
+    restart_without_flag(&mut broker.0, 0);
+    replace_topic(&broker.0, "third");
+    assert!(broker.0.end(0, Signal::TERM));
+    assert_eq!(broker.0.said(0).lines().filter(|line| line.contains("rollback")).count(), 1);
+    let dir = broker.0.log_dir(0).display().to_string();
+    let info = block_on(proglog(&["--dir", &dir, "info"])).expect("printed");
+    assert!(info.contains("to 0.1.7 isn't possible") && info.contains("--replace"), "{info}");
+}
+
+#[test]
 fn the_log_of_a_new_directory_names_no_other_version() {
     let mut broker = Broker::start_with(&[]);
     send_large_batch(&broker.0, 0);
     send_small_batch(&broker.0, 0);
+    replace_topic(&broker.0, "replaced");
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], false);
     restart_without_flag(&mut broker.0, 0);
     assert_eq!(broker.connect().delete_records(TOPIC, 1), Ok(1));
     let limit = format!("topics set {TOPIC} --compress --retain-bytes 1MiB");
@@ -94,13 +132,14 @@ fn the_features_of_the_named_release_stay_on_under_its_flag() {
 }
 
 #[test]
-fn a_flag_that_comes_too_late_is_announced_by_serve_but_not_by_dev() {
+fn an_end_just_before_a_stop_and_a_late_flag_are_announced_by_serve_but_not_by_dev() {
     let mut broker = Broker::start_with(&[FLAG]);
     restart_without_flag(&mut broker.0, 0);
     assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
     assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
-    send_small_batch(&broker.0, 0);
+    replace_topic(&broker.0, "replaced");
     assert!(broker.0.end(0, Signal::TERM));
+    assert!(broker.0.said(0).contains("rules out a rollback"));
 
     let mut dev = Command::new(program());
     dev.arg("--dir").arg(broker.0.log_dir(0)).args(["dev", FLAG, "--", "true"]);
@@ -146,6 +185,11 @@ fn one_node_with_the_flag_keeps_its_cluster_compatible() {
     until("the start is exact", || (append_and_delete_at(&servers, 0, "a") == 5).then_some(()));
     let status = rollback(&servers, 0, "cluster status");
     assert!(status["possible"] == true && status["new_formats"] == true, "{status}");
+    replace_topic(&servers, "replaced");
+    for number in 0..3 {
+        until("the end is logged", || servers.said(number).contains("rollback").then_some(()));
+        assert_eq!(rollback(&servers, number, "cluster status")["possible"], false);
+    }
 }
 
 #[test]
