@@ -10,6 +10,7 @@
 //! - `operations`: `bucket`, its permissions, the last cycle of a server, and fencing
 //! - `changed_urls`: a start with another `--bucket`, or without one
 //! - `restores`: `restore` from a bucket, and `bucket verify`
+//! - `undoing`: `topics restore` straight from a bucket
 //! - `kills`: servers and clusters that are killed beside a faulty bucket
 //!
 //! `support` has the server.
@@ -26,3 +27,4 @@ mod outages;
 mod restored_topics;
 mod restores;
 mod support;
+mod undoing;

@@ -33,7 +33,7 @@ class Drill:
         return run(f"proglog {words} --server {self.nodes.all('grpc')}")
 
     def commands(self, heading: str) -> list[str]:
-        section = (ROOT / "docs/undo.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        section = (ROOT / "docs/undo.md").read_text().split(f"# {heading}\n")[1].split("\n## ")[0]
         section = section.replace("log-a:8400", self.nodes.all("grpc")).replace("orders", self.topic)
         section = section.replace("/backup/proglog", "before" if self.url else "copy")
         return re.findall(r"(?:^    .*\n)+", section.replace("s3://backups/proglog", self.url or ""), re.M)
@@ -81,10 +81,14 @@ class Drill:
         return min(times())
 
     def undo(self, mistake: str, fits_twice: bool) -> None:
-        if self.url:
-            [download] = self.commands("Before you begin")
-            run(re.sub(r"--at \S+", f"--at {self.logged_time()}", download))
         commands = self.commands("Bring the topic back")
+        if self.url:
+            [command] = self.commands("Undo a mistake" if fits_twice else "From a bucket")
+            command = re.sub(r"--at \S+", f"--at {self.logged_time()}", command)
+            if fits_twice:
+                commands = [command.replace("--replace", "--replace --dry-run"), command]
+            else:
+                run(command)
         flags = "--include-deleted" if mistake == "emptied" and fits_twice and not self.url else ""
         if mistake == "recreated" and not self.url:
             [flags] = re.findall(r"(--id \w+) +# set aside", run(f"! {commands[0].strip()} 2>&1"))
