@@ -6,11 +6,17 @@
 //! - `standalone` was stopped, and `backup` is its backup.
 //! - In `cluster`, node c was killed before a checkpoint had the last batch, so it has to replay its WAL.
 //!
+//! `replaced` has the same three, from the released program. Its servers also got a schema of each type, which
+//! `schemas.json` lists with their ids, and `orders` was emptied and replaced. Only the WAL of node c has that swap.
+//!
 //! The ballast files, which are only zeros, are left out.
 
-use super::directories::{copy_of, proglog, serve, verify};
+use serde_json::Value;
+
+use super::directories::{copy_of, data, proglog, serve, verify};
 use super::format_5::{assert_cluster_opens, run};
 use super::format_7::{assert_continues, assert_shows};
+use super::server::call;
 
 const RESPONSES: &str = "0.1.7/standalone.json";
 
@@ -24,12 +30,48 @@ fn small_batches_open_whole_and_continue() {
 }
 
 #[test]
+fn a_replaced_topic_opens_whole_and_continues() {
+    let dir = copy_of("0.1.7/replaced/standalone");
+    assert_eq!(verify(dir.path()), Some(0));
+    let server = serve(dir.path(), "--compatible-with 0.1.6");
+    assert_shows(&server, "info", &["less than 64 KiB", "--replace"]);
+    assert_continues(server, dir.path(), "0.1.7/replaced/standalone.json");
+}
+
+#[test]
 fn a_backup_is_restored_whole() {
-    let backup = copy_of("0.1.7/backup");
-    assert_eq!(verify(backup.path()), Some(0));
-    let dir = tempfile::tempdir().expect("a directory");
-    run(proglog(dir.path(), "restore").arg(backup.path()));
-    assert_continues(serve(dir.path(), ""), dir.path(), RESPONSES);
+    for folder in ["0.1.7", "0.1.7/replaced"] {
+        let backup = copy_of(&format!("{folder}/backup"));
+        assert_eq!(verify(backup.path()), Some(0), "{folder}");
+        let dir = tempfile::tempdir().expect("a directory");
+        run(proglog(dir.path(), "restore").arg(backup.path()));
+        assert_continues(serve(dir.path(), ""), dir.path(), &format!("{folder}/standalone.json"));
+    }
+}
+
+#[test]
+fn schemas_are_found_under_their_ids_and_get_them_again_in_a_new_registry() {
+    let schemas = std::fs::read(data("0.1.7/replaced/schemas.json")).expect("a file");
+    let schemas: Vec<Value> = serde_json::from_slice(&schemas).expect("JSON");
+    let stored = copy_of("0.1.7/replaced/standalone");
+    let empty = tempfile::tempdir().expect("a directory");
+
+    for (dir, route) in [(&stored, ""), (&empty, "/versions")] {
+        let server = serve(dir.path(), "--registry");
+        for schema in &schemas {
+            let line =
+                format!("POST /subjects/{}{route}", schema["subject"].as_str().expect("a name"));
+            let json = "Content-Type: application/json\r\n";
+            let found = call(server.http, &line, json, &schema["request"].to_string());
+            let document: Value = serde_json::from_str(&found).expect(&found);
+            assert_eq!(document["id"], schema["id"], "{line}: {found}");
+        }
+    }
+}
+
+#[test]
+fn a_wal_with_a_swap_is_replayed() {
+    assert_cluster_opens("0.1.7/replaced");
 }
 
 #[test]
