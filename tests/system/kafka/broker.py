@@ -2,7 +2,6 @@
 
 import contextlib
 import logging
-import os
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -14,7 +13,6 @@ from nodes import Nodes, cluster, wait_until
 from programs import KAFKA
 
 ROOT = Path(__file__).resolve().parents[3]
-SHARED = Path(os.environ.get("PROGLOG_SHARED", ROOT.parent / "shared"))
 NODE_FLAGS = ["--kafka-addr={kafka}", "--election-timeout=600ms"]
 WAIT = 60
 WITH_NODE_MODULES = f"timeout {WAIT} env NODE_PATH={ROOT}/target/node/node_modules"

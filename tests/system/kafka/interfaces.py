@@ -2,12 +2,13 @@
 
 import base64
 import json
+import os
 import random
 import time
 from pathlib import Path
 
 import confluent_kafka as ck
-from broker import SHARED, consume, consumer, expect_error, produce, server, take
+from broker import consume, consumer, expect_error, produce, server, take
 from programs import GRPC, HTTP, KAFKA, get, run
 
 TO = f"--server {GRPC}"
@@ -15,7 +16,11 @@ NULL_HEADER = {"name": "a", "value": None}
 
 
 def check_a_real_log_file_survives_both_ways() -> None:
-    sample = SHARED / "fixtures/real-logs/HDFS_2k.log"
+    path = min(Path(os.environ["PROGLOG_SAMPLE_DIR"]).glob("*.log"))
+    # kcat skips empty lines, and ends the last line.
+    sample = Path("sample")
+    sample.write_bytes(b"".join(line + b"\n" for line in path.read_bytes().split(b"\n") if line))
+    assert sample.stat().st_size > 0, "the sample is empty"
     with server():
         run(f"kcat -b {KAFKA} -P -t in <{sample}")
         run(f"proglog -d data --log in read | cmp - {sample}")

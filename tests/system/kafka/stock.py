@@ -5,11 +5,11 @@ import re
 from pathlib import Path
 
 import aiokafka
-from broker import KAFKAJS, NODE_FLAGS, ROOT, SHARED, consume, on_one_server_and_three_nodes, server
+from broker import KAFKAJS, NODE_FLAGS, ROOT, consume, on_one_server_and_three_nodes, server
 from nodes import cluster, wait_until
 from programs import GRPC, HTTP, KAFKA, background, listens, run
 
-CLIENTS = f"python {ROOT}/tests/system/kafka/shared_clients.py {SHARED}/kafka/clients.py"
+CLIENTS = f"python {ROOT}/tests/system/kafka/stock_clients.py"
 
 
 def check_one_server() -> None:
