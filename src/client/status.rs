@@ -48,6 +48,8 @@ pub(crate) struct FullStatus {
     pub(crate) append_offset: Offset,
     /// The first of the offsets that a standalone log has lost before its oldest segment.
     pub(crate) first_lost: Option<Offset>,
+    /// The offset at which a read up to the last time in the request ends. `None` before version 0.1.8.
+    pub(crate) end_of_span: Option<Offset>,
 }
 
 impl FullStatus {
@@ -62,7 +64,8 @@ impl From<extended::GetLogResponse> for FullStatus {
         // A server that doesn't send it has no transactions.
         let append_offset = Offset(response.append_offset.unwrap_or(response.next_offset));
         let first_lost = response.first_lost_offset.map(Offset);
-        FullStatus { log: response.into(), append_offset, first_lost }
+        let end_of_span = response.ends_at.last().copied().map(Offset);
+        FullStatus { log: response.into(), append_offset, first_lost, end_of_span }
     }
 }
 

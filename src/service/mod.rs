@@ -65,6 +65,7 @@ pub(crate) use logs::search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, s
 pub(crate) use logs::service::Logs;
 pub use logs::starting::StartingLog;
 pub(crate) use logs::stats::export as export_logs;
+pub(crate) use logs::times::{end_at_time, end_of_span, truncation_point};
 pub(crate) use logs::transactions::IdLock;
 pub(crate) use logs::transactions::coordinator::TransactionCoordinator;
 pub use meter::observer;

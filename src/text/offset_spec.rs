@@ -62,6 +62,13 @@ impl OffsetSpec {
         self.time_points().map(|time| time.to_micros(now_us)).collect()
     }
 
+    /// Returns the time at which a span ends, in Unix microseconds, unless the span is empty.
+    pub(crate) fn end_time(self, now_us: u64) -> Option<u64> {
+        let OffsetSpec::Times { from, to } = self else { return None };
+        let from_us = from.map_or(0, |time| time.to_micros(now_us));
+        Some(to?.to_micros(now_us)).filter(|to_us| *to_us > from_us)
+    }
+
     /// Returns the times in the value.
     pub(crate) fn time_points(self) -> impl Iterator<Item = TimePoint> {
         let ends = match self {

@@ -12,6 +12,8 @@ pub(crate) struct ReadBounds<'a> {
     pub(crate) append_offset: Offset,
     /// The first offset at or after each of the [times](OffsetSpec::times) of the range.
     pub(crate) offsets_at: &'a [Offset],
+    /// The offset at the range's [end time](OffsetSpec::end_time), after the damaged records that may be older.
+    pub(crate) end_of_span: Option<Offset>,
 }
 
 /// A range of offsets. `to` isn't part of it; without it, the range ends with the log.
@@ -24,7 +26,7 @@ pub(crate) struct ReadRange {
 /// Resolves `spec` for a log. An offset in numbers has to be in the log, or be its append offset: a reader that has all
 /// records asks for that. All other forms fit any log, and follow its stable offset.
 pub(crate) fn resolve(spec: OffsetSpec, log: &ReadBounds<'_>) -> Result<ReadRange, LogError> {
-    let ReadBounds { start, stable_offset, append_offset, offsets_at } = *log;
+    let ReadBounds { start, stable_offset, append_offset, offsets_at, end_of_span } = *log;
     let within = |offset: u64| match Offset(offset) {
         offset if (start..=append_offset).contains(&offset) => Ok(offset),
         offset => Err(LogError::OutOfRange { offset, lowest: start, next: stable_offset }),
@@ -41,7 +43,7 @@ pub(crate) fn resolve(spec: OffsetSpec, log: &ReadBounds<'_>) -> Result<ReadRang
         OffsetSpec::Times { from, to } => {
             let mut found = offsets_at.iter().copied();
             let mut at = |_: TimePoint| found.next().unwrap_or(stable_offset);
-            range(from.map_or(start, &mut at), to.map(at))
+            range(from.map_or(start, &mut at), end_of_span.or(to.map(at)))
         }
     })
 }
@@ -61,6 +63,7 @@ pub(crate) fn resolve_in_directory(
         stable_offset: log.stable_offset(),
         append_offset: log.append_offset(),
         offsets_at: &offsets_at,
+        end_of_span: spec.end_time(now_us).map(|time| log.end_at_time(time)).transpose()?,
     };
     match resolve(spec, &bounds) {
         Err(LogError::OutOfRange { offset, .. })
@@ -86,6 +89,7 @@ mod tests {
             stable_offset: Offset(20),
             append_offset: Offset(20),
             offsets_at: &offsets_at,
+            end_of_span: None,
         };
         match resolve(spec, &log) {
             Ok(range) => Some((range.from.0, range.to.map(|to| to.0))),

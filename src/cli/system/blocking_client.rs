@@ -98,16 +98,19 @@ impl BlockingClient {
     }
 }
 
-/// Resolves `spec` for a server's log. The request for the `status` has to have named the times of `spec`.
+/// Resolves `spec` for a server's log. The request for the `status` has to have named the times of `spec`, counted
+/// from `now_us`.
 pub(crate) fn resolve_on_server(
     spec: OffsetSpec,
     status: &FullStatus,
+    now_us: u64,
 ) -> Result<ReadRange, LogError> {
     let bounds = ReadBounds {
         start: status.log.lowest,
         stable_offset: status.log.next,
         append_offset: status.append_offset,
         offsets_at: &status.log.offsets_at,
+        end_of_span: spec.end_time(now_us).and(status.end_of_span),
     };
     resolve(spec, &bounds)
 }

@@ -55,7 +55,7 @@ impl Target {
             Target::Server(server) => {
                 let times = spec.times(now_us);
                 let status = server.call(server.of(log).status(&times))?;
-                resolve_on_server(spec, &status)?
+                resolve_on_server(spec, &status, now_us)?
             }
         })
     }
@@ -92,7 +92,7 @@ impl Target {
                 let offsets = reader.first_readable()..reader.stable_offset();
                 let stop = reader.stop();
 
-                // The loss of records that a client has deleted is none.
+                // Records that a client has deleted don't count as lost.
                 let deleted_to = || dir.entry(&log.name).unwrap_or_default().deleted_to;
                 let lost = reader.lost_start()?.filter(|lost| lost.end > deleted_to());
                 let first_lost = lost.map(|lost| lost.start);
@@ -103,7 +103,7 @@ impl Target {
             Target::Server(server) => {
                 let status = server.call(server.of(log).status(&[]))?;
                 let stop = status.stop();
-                let FullStatus { log: status, append_offset, first_lost } = status;
+                let FullStatus { log: status, append_offset, first_lost, .. } = status;
                 let damage = status.refusal.filter(|(code, _)| code == "damaged");
                 let damage = damage.map(|(code, message)| {
                     Failure::new(Exit::Damaged, code, message)

@@ -4,6 +4,8 @@ use std::ops::Range;
 
 use super::Target;
 use super::directory::Directory;
+use super::records::Bounds;
+use super::scans::ScanRequest;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
@@ -79,9 +81,37 @@ impl Target {
                 let spec = OffsetSpec::Times { from: Some(time), to: None };
                 let before = self.resolve_at(log, spec, now_us)?.from;
                 offsets.end = offsets.end.max(before);
-                Ok(before)
+                self.sparing_lost_start(log, before)
             }
         }
+    }
+
+    /// Lowers the offset of a time so that a truncation doesn't accept a lost start, unless a record after the lost
+    /// ones is older than that time. Otherwise the lost records may be newer.
+    fn sparing_lost_start(&self, log: &LogEntry, before: Offset) -> Result<Offset, Failure> {
+        let Bounds { offsets, first_lost, .. } = self.bounds(log, Offset(0))?;
+        let Some(first_lost) = first_lost.filter(|first| *first < before) else {
+            return Ok(before);
+        };
+
+        let offsets = offsets.start.max(first_lost)..before;
+        let request = ScanRequest { offsets, filter: None, skips_corrupt: true, max_bytes: 1 };
+        let mut has_older = false;
+        if !request.offsets.is_empty() {
+            self.scan(log, &request, &mut |_| {
+                has_older = true;
+                false
+            })?;
+        }
+        if has_older {
+            return Ok(before);
+        }
+        tracing::warn!(
+            "log {} has lost its oldest records, from offset {first_lost} on. They may be newer than that time, so \
+             this truncation doesn't accept their loss",
+            log.name
+        );
+        Ok(first_lost)
     }
 
     /// Truncates a log whose `offsets` are known.

@@ -36,7 +36,7 @@ use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::segment_size::SegmentSize;
-use crate::log::single::reading::time_search::stable_offset_at_time;
+use crate::log::single::reading::time_search::{end_of_span, stable_offset_at_time};
 use crate::log::single::reading::view::{SegmentInfo, View};
 
 /// The initial and the maximum interval of polling for another process's new records.
@@ -291,6 +291,12 @@ impl LogReader {
             start.check_time(first_readable, timestamp_us)?;
         }
         Ok(found)
+    }
+
+    /// The offset at which a span of time ends. Unlike [`LogReader::offset_at_time`], it lies after the damaged records
+    /// that may be older than the time.
+    pub(crate) fn end_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
+        end_of_span(&self.view, self.offset_at_time(timestamp_us)?)
     }
 
     /// Makes the records before `offset` durable, whatever the writer's policy is.

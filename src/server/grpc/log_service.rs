@@ -268,8 +268,11 @@ async fn describe(
     timestamps_us: &[u64],
 ) -> Result<extended::GetLogResponse, ServiceError> {
     let mut offsets_at = Vec::with_capacity(timestamps_us.len());
+    let mut ends_at = Vec::with_capacity(timestamps_us.len());
     for &timestamp_us in timestamps_us {
-        offsets_at.push(log.offset_at_time(timestamp_us).await?.0);
+        let found = log.offset_at_time(timestamp_us).await?;
+        offsets_at.push(found.0);
+        ends_at.push(service::end_of_span(log, found, timestamp_us).await?.0);
     }
 
     let details = log.details().await?;
@@ -293,6 +296,7 @@ async fn describe(
             message: refusal.to_string(),
         }),
         offsets_at,
+        ends_at,
         checksums: extended::Checksums::from(details.ends.checksums).into(),
         n_damaged: details.n_damaged,
         log_id: log.id.to_string(),

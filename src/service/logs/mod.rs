@@ -14,7 +14,7 @@
 //! - `rollback`: whether the previous release can still read the logs
 //! - `backend`, `local_copy`: what these need of a standalone server or of a node
 //! - `broker_state`: notifies when a node begins or ceases to lead
-//! - `commit_log`, `handle`, `search`: one log
+//! - `commit_log`, `handle`, `search`, `times`: one log
 //! - `schema_topic`, `schemas`: follow the topic `_schemas`, and decode records with its schemas
 //! - `registry`, `starting`: the logs while they are still being opened
 
@@ -45,5 +45,6 @@ pub(super) mod search;
 pub(super) mod service;
 pub(super) mod starting;
 pub(super) mod stats;
+pub(super) mod times;
 mod topics;
 pub(super) mod transactions;

@@ -4,6 +4,7 @@
 //! - `hanging_disk`: a standalone server whose reads never return
 //! - `links`: directories that share their files after `cp -al`
 //! - `logging`: a standard error that nobody reads
+//! - `loss_table`: reads and truncations by offset and by time, beside each kind of loss
 //! - `lost_segments`: a standalone log without its first or last segment
 //! - `remedies`: what `verify` and `repair` say about copies of a damaged log
 //! - `repair`: nodes that repair damage from their peers, and the advice if they can't
@@ -19,6 +20,7 @@ mod arenas;
 mod hanging_disk;
 mod links;
 mod logging;
+mod loss_table;
 mod lost_segments;
 mod remedies;
 mod repair;

@@ -196,8 +196,12 @@ mod tests {
             n_damaged: 0,
         };
         let rejected = |refusal, expected| {
-            let status =
-                FullStatus { log: log(refusal), append_offset: Offset(99), first_lost: None };
+            let status = FullStatus {
+                log: log(refusal),
+                append_offset: Offset(99),
+                first_lost: None,
+                end_of_span: None,
+            };
             check_ready(&status, Some(expected)).err().map(|failure| failure.code)
         };
         assert_eq!(rejected(None, 99), None);

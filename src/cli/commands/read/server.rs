@@ -42,7 +42,7 @@ pub(super) fn print(
     let times = args.offset.times(now_us);
     let (server, status) = connect(address, args, &format, context, &times)?;
     let stable_offset = status.log.next;
-    let range = resolve_on_server(args.offset, &status).map_err(|error| advise(&error))?;
+    let range = resolve_on_server(args.offset, &status, now_us).map_err(|error| advise(&error))?;
     let mut printer = printer(args, format, context, out, (range, stable_offset));
     printer.start_time_us = start_time(args.offset, now_us);
     let mut records = printer.records(&server, options(args, &printer, stable_offset));

@@ -37,6 +37,21 @@ pub(in crate::log) fn stable_offset_at_time(
     Ok(offset_at_time(view, timestamp_us)?.min(view.stable_offset()))
 }
 
+/// The offset at which a span of time ends, if `found` is the first offset of its end. Damaged records there may be
+/// older than that end, so the span includes them.
+pub(in crate::log) fn end_of_span(view: &Arc<View>, found: Offset) -> Result<Offset, LogError> {
+    let stable_offset = view.stable_offset();
+    if found >= stable_offset {
+        return Ok(found);
+    }
+    match readable_time(view, found, stable_offset) {
+        Ok(readable) => Ok(readable.map_or(stable_offset, |(offset, _)| offset)),
+        // The record was removed meanwhile, which the read reports if it needs it.
+        Err(LogError::OutOfRange { .. }) => Ok(found),
+        Err(error) => Err(error),
+    }
+}
+
 impl Scan {
     /// Returns the first result of `find` for the rest of the log from a time on. That includes the records from the
     /// stable offset on, unless they are known to be aborted.

@@ -1,6 +1,6 @@
 //! Finds the range of offsets that the parameter `offset` describes.
 
-use crate::service::{LogHandle, LogInfo, Offset, ServiceError};
+use crate::service::{LogHandle, LogInfo, Offset, ServiceError, end_of_span};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, resolve};
 use crate::text::time::now_us;
@@ -8,13 +8,21 @@ use crate::text::time::now_us;
 /// Resolves a description of a range. It may start at any offset up to that of the next append, for readers that wait
 /// for records or have read all pages.
 pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange, ServiceError> {
+    let now_us = now_us();
     let mut found = Vec::new();
-    for time in spec.times(now_us()) {
+    for time in spec.times(now_us) {
         found.push(log.offset_at_time(time).await?);
     }
+    let end_of_span = match spec.end_time(now_us).zip(found.last()) {
+        Some((time, &offset)) => Some(end_of_span(log, offset, time).await?),
+        None => None,
+    };
+
     let LogInfo { lowest: start, next: stable_offset, .. } = log.latest_info().await?;
     let append_offset = log.append_offset();
-    Ok(resolve(spec, &ReadBounds { start, stable_offset, append_offset, offsets_at: &found })?)
+    let bounds =
+        ReadBounds { start, stable_offset, append_offset, offsets_at: &found, end_of_span };
+    Ok(resolve(spec, &bounds)?)
 }
 
 /// Resolves the rest of a range for a reader that already has all records before `at`, and the rest of its `limit`.

@@ -11,7 +11,7 @@ use crate::records::filter::RecordFilter;
 use crate::server::connection::peer::Peer;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{
-    Chunk, Decoder, Found, LogHandle, Offset, ScanLimits, ServiceError, search_decoded,
+    Chunk, Decoder, Found, LogHandle, Offset, ScanLimits, ServiceError, end_at_time, search_decoded,
 };
 use crate::text::time::now_us;
 
@@ -158,7 +158,7 @@ impl RangeReader {
         if self.time_left() == Some(Duration::ZERO)
             && let Some(time_us) = self.left.end_time_us.take()
         {
-            self.left.end = Some(self.log.offset_at_time(time_us).await?);
+            self.left.end = Some(end_at_time(&self.log, time_us).await?);
         }
 
         if self.is_done() {

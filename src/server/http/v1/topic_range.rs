@@ -6,10 +6,9 @@ use std::fmt::Write;
 use super::super::context::Context;
 use super::topic_merge::Partition;
 use crate::log::{CatalogError, LogError, LogId};
-use crate::service::{LogInfo, Offset, ScanLimits, ServiceError};
+use crate::service::{LogInfo, Offset, ScanLimits, ServiceError, end_at_time};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::now_us;
-use crate::text::time_point::TimePoint;
 
 /// Where a read continues, written as `ID.PARTITION-OFFSET.PARTITION-OFFSET`.
 #[derive(Debug, PartialEq, Eq)]
@@ -76,18 +75,18 @@ pub(super) async fn find(
         let number = entry.name.partition_number();
         let LogInfo { lowest, next, .. } = log.info();
 
-        let at = async |time: TimePoint| {
-            log.offset_at_time(time.to_micros(now_us)).await.map(|it| it.min(next))
-        };
         let start = match (resume.and_then(|resume| resume.offsets.get(&number)), spec) {
             (Some(&offset), _) => offset,
-            (None, OffsetSpec::Times { from: Some(time), .. }) => at(time).await?,
+            (None, OffsetSpec::Times { from: Some(time), .. }) => {
+                log.offset_at_time(time.to_micros(now_us)).await?.min(next)
+            }
             // A partition that an earlier page doesn't name was added since, so all of its records are new.
             (None, OffsetSpec::End) if resume.is_none() => next,
             (None, _) => lowest,
         };
-        let end = match spec {
-            OffsetSpec::Times { to: Some(time), .. } => at(time).await?.max(start),
+        let end = match (spec.end_time(now_us), spec) {
+            (Some(time_us), _) => end_at_time(&log, time_us).await?.min(next).max(start),
+            (None, OffsetSpec::Times { to: Some(_), .. }) => start,
             _ => next,
         };
 

@@ -11,7 +11,7 @@ use super::super::problem::Problem;
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::LogEntry;
-use crate::service::{Offset, ServiceError};
+use crate::service::{Offset, ServiceError, truncation_point};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::now_us;
 
@@ -142,7 +142,7 @@ async fn truncate_partition(
 ) -> Result<PartitionTruncated, ServiceError> {
     let log = context.app.logs.get(&entry.name, Some(entry.id)).await?;
     let before = match time_us {
-        Some(time_us) => log.offset_at_time(time_us).await?,
+        Some(time_us) => truncation_point(&log, time_us).await?,
         None => log.latest_info().await?.next,
     };
     let lowest =
