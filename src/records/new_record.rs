@@ -76,6 +76,11 @@ impl NewRecord {
         }
     }
 
+    /// Whether one of the records names its own time.
+    pub(crate) fn any_has_time(records: &[NewRecord]) -> bool {
+        records.iter().any(|record| record.timestamp_us.is_some())
+    }
+
     /// Counts the records at the start of a batch whose own times are before `time_us`. The log may give later ones a
     /// newer time, since times never go back.
     pub(crate) fn count_before(records: &[NewRecord], time_us: u64) -> u64 {

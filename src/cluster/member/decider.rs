@@ -203,7 +203,7 @@ impl Decider {
                 let frames = self.frames(*id);
                 // A buffer that grows record by record is copied again and again.
                 frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
-                extent.append(frames, records, origin, now_us());
+                extent.append(frames, records, origin, now_us(), limit);
             }
             Records::Storable(records) => {
                 records.check_append(next, limit)?;

@@ -17,7 +17,7 @@ pub(super) struct JsonRecord {
     /// e-mail header, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. The server picks the unit
     /// that gives a time between 1973 and 2100, or else microseconds.
     timestamp: Option<String>,
-    /// A Kafka producer's own time in Unix milliseconds, or -1 for none. Left out if `timestamp` says the same.
+    /// The time that the producer gave the record, in Unix milliseconds, or -1 for none. Left out if `timestamp` says the same.
     created_ms: Option<i64>,
     /// The term in a replicated log. Left out if it is 0, ignored in an append.
     term: Option<u64>,

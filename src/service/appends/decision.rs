@@ -74,9 +74,10 @@ pub(crate) struct Append {
     pub(crate) producer: Option<(Claim, Content)>,
     /// Replaces the log's `max_record_bytes`. It must not exceed the server's.
     pub(crate) record_limit: Option<u64>,
-    /// Whether the log stores each record as if [`NewRecord::keep_time_in_header`] had been called. Few records need
-    /// that header in the end, and making it for all would take three allocations for each.
-    pub(crate) keeps_times: bool,
+    /// Whether a record may name its own time, which the log keeps in a header if it has to raise the timestamp.
+    pub(crate) has_times: bool,
+    /// Whether the records are a Kafka producer's. They keep their times also if the leader is older than 0.1.8.
+    pub(crate) is_from_kafka: bool,
 }
 
 pub(crate) enum Decision<'a> {
@@ -91,7 +92,12 @@ pub(crate) enum Decision<'a> {
 impl Append {
     pub(crate) fn new(records: Records, producer: Option<Producer>) -> Append {
         let producer = producer.map(|producer| (producer.claim, records.content()));
-        Append { size: records.size(), records, producer, record_limit: None, keeps_times: false }
+        let has_times = match &records {
+            Records::Separate(batch) => NewRecord::any_has_time(&batch.records),
+            Records::Storable(_) => true,
+        };
+        let size = records.size();
+        Append { records, size, producer, record_limit: None, has_times, is_from_kafka: false }
     }
 
     /// Turns this into an append that is meant to fail, unless it is the retry of a stored one. No record can get its
@@ -99,7 +105,12 @@ impl Append {
     pub(crate) fn into_duplicate_probe(self) -> Append {
         let batch =
             Batch { expected_offset: Some(Offset(u64::MAX)), ..self.records.into_separate() };
-        Append { records: Records::Separate(batch), record_limit: None, keeps_times: false, ..self }
+        Append {
+            records: Records::Separate(batch),
+            record_limit: None,
+            is_from_kafka: false,
+            ..self
+        }
     }
 
     /// Decides the append, for a log with these producers and transactions that continues at `next`.
@@ -157,22 +168,22 @@ impl Append {
         Origin {
             producer: self.producer.map(|(claim, _)| claim.stamp),
             transaction: self.producer.map_or(0, |(claim, _)| claim.transaction),
-            keeps_times: self.keeps_times,
+            keeps_times: self.has_times,
         }
     }
 
     /// The most bytes that the log adds to the content of the records.
     pub(crate) const fn added_bytes(&self) -> u64 {
         match self.records {
-            Records::Separate(_) if self.keeps_times => self.records.count() * MAX_CREATED_BYTES,
+            Records::Separate(_) if self.has_times => self.records.count() * MAX_CREATED_BYTES,
             _ => 0,
         }
     }
 
-    /// The records for a receiver that knows neither stored batches nor `keeps_times`.
+    /// The records for a receiver that knows no stored batches, and may keep no times by itself.
     pub(crate) fn into_batch(self) -> Batch {
         let mut batch = self.records.into_separate();
-        if self.keeps_times {
+        if self.is_from_kafka {
             batch.records.iter_mut().for_each(NewRecord::keep_time_in_header);
         }
         batch

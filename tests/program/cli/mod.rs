@@ -31,6 +31,7 @@
 //! - `decoding_doubts`: bytes that can be read in two ways
 //! - `decoding_files`: the choices among the files of `--schema`, and what those files may have
 //! - `pack` and `pack_kills`: packing by the command and by a server, and kills amid it
+//! - `imported_times`: the times that records name themselves
 //! - `backup`: copies of a directory and of a server
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
@@ -63,6 +64,7 @@ mod group_reads;
 mod groups;
 mod growth;
 mod http;
+mod imported_times;
 mod kafka;
 mod limits;
 mod logs;

@@ -34,7 +34,13 @@ fn with_backlog(dir: &Path) -> SharedLog {
     for index in 1..=N_ROUNDS {
         let value = vec![index as u8; RECORD_BYTES];
         let mut frames = Vec::new();
-        extent.append(&mut frames, [NewRecord::new(&value)].into_iter(), Origin::default(), 1);
+        extent.append(
+            &mut frames,
+            [NewRecord::new(&value)].into_iter(),
+            Origin::default(),
+            1,
+            u64::MAX,
+        );
         let commands = vec![(LogId::default(), Command::Append(frames.into()))];
         let round = Round { id: index, after: index - 1, commands }.encode();
         let payload = EntryPayload::Normal(Data::Entry(EntryKind::Round, round.into()));

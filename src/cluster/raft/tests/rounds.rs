@@ -25,7 +25,13 @@ pub(super) fn decide(replica: &Replica, batch: &Batch) -> (Bytes, Outcome) {
     if batch.expected_offset.is_some_and(|expected| expected != next) {
         return (round.encode().into(), Outcome::Mismatch(next));
     }
-    extent.append(&mut frames, batch.records.iter().map(NewRecord::borrowed), Origin::default(), 1);
+    extent.append(
+        &mut frames,
+        batch.records.iter().map(NewRecord::borrowed),
+        Origin::default(),
+        1,
+        u64::MAX,
+    );
     round.commands.push((LogId::default(), Command::Append(frames.into())));
     (round.encode().into(), Outcome::Appended(next))
 }

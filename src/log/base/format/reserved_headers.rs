@@ -5,7 +5,8 @@
 //!
 //! Invariant: only the exact bytes that [`Reserved::append_to`] writes have a meaning. Others stay ordinary headers.
 
-use super::headers::Header;
+use super::headers::{Header, encoded_len};
+use super::protobuf::bytes_field_len;
 use super::record::{NewRecord, RecordRef};
 
 const NULL_HEADERS: &str = "proglog-null-headers";
@@ -133,6 +134,20 @@ impl<'a> NewRecord<'a> {
         let own_us = self.timestamp_us.filter(|own_us| *own_us != timestamp_us)?;
         let has_header = self.headers.last().is_some_and(|last| last.name == CREATED_MS);
         (!has_header).then_some(own_us / 1000)
+    }
+
+    /// Like [`NewRecord::displaced_ms`], but `None` if the header with that time would make the record exceed
+    /// `max_record_bytes`. A copy of the record would be rejected then.
+    #[inline(always)]
+    pub(in crate::log) fn displaced_ms_within(
+        &self,
+        timestamp_us: u64,
+        max_record_bytes: u64,
+    ) -> Option<u64> {
+        let own_ms = self.displaced_ms(timestamp_us)?;
+        let digits = &[0; 20][..=own_ms.checked_ilog10().unwrap_or(0) as usize];
+        let header_bytes = bytes_field_len(encoded_len(CREATED_MS, digits)) as u64;
+        (self.content_bytes() + header_bytes <= max_record_bytes).then_some(own_ms)
     }
 }
 

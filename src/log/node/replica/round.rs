@@ -300,6 +300,7 @@ impl Extent {
         records: impl ExactSizeIterator<Item = NewRecord<'a>>,
         origin: Origin,
         now_us: u64,
+        max_record_bytes: u64,
     ) {
         let Origin { mut producer, transaction, keeps_times } = origin;
         let end = self.append_offset.plus(records.len() as u64);
@@ -318,7 +319,7 @@ impl Extent {
                 producer: producer.take(),
                 transaction,
                 created_ms: if keeps_times {
-                    record.displaced_ms(self.last_timestamp_us)
+                    record.displaced_ms_within(self.last_timestamp_us, max_record_bytes)
                 } else {
                     None
                 },

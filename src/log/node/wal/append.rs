@@ -137,7 +137,7 @@ fn stage(writer: &mut Writer, entry: &Entry<'_>) -> Result<Option<Appended>, Log
         Payload::Batch { records, expected_offset } => {
             let size = writer.check(records.iter(), *expected_offset)?;
             writer.roll_if_full(size)?;
-            writer.stage(records.iter(), entry.id, size, Origin::default()).map(Some)
+            writer.stage(records.iter(), entry.id, size, Origin::default(), None).map(Some)
         }
         Payload::Frames(frames) => {
             let batch = ReceivedBatch::new(frames, entry.id)?;

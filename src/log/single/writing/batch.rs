@@ -60,8 +60,8 @@ pub(crate) struct Origin {
     pub(crate) producer: Option<ProducerStamp>,
     /// The number that the batch's transaction has in this log; 0 if it belongs to none.
     pub(crate) transaction: u64,
-    /// Whether the records' timestamps are those of a Kafka producer, which its consumers have to get back. If the log
-    /// raises such a timestamp, the frame keeps the original in a reserved header.
+    /// Whether readers have to get the records' own timestamps back. If the log raises such a timestamp, the frame keeps
+    /// the original in a reserved header, if that fits into the record.
     pub(crate) keeps_times: bool,
 }
 

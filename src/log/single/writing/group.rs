@@ -19,7 +19,7 @@ pub(in crate::log) fn append_alone(
     let size = writer.check(records.clone(), batch.expected_offset)?;
     writer.roll_if_full(size)?;
     let entry = EntryId::standalone(batch.term);
-    let appended = writer.stage(records, entry, size, Origin::default())?;
+    let appended = writer.stage(records, entry, size, Origin::default(), None)?;
     writer.write_staged()?;
     Ok(appended)
 }
@@ -91,7 +91,7 @@ impl<'w> WriteGroup<'w> {
             self.writer.check_with_limit(records.clone(), expected_offset, self.record_limit)?;
         let size = size.for_origin(origin);
         self.prepare(size, origin)?;
-        self.writer.stage(records, EntryId::standalone(term), size, origin)
+        self.writer.stage(records, EntryId::standalone(term), size, origin, self.record_limit)
     }
 
     /// Checks the batch's transaction, and makes room for the batch.

@@ -203,19 +203,21 @@ impl Writer {
     /// Encodes a batch after those that are staged already. [`Writer::write_staged`] writes all of them.
     ///
     /// `size` is the result of [`Writer::check`], and the active segment must have space for it
-    /// ([`Writer::is_full_for`]).
+    /// ([`Writer::is_full_for`]). A `record_limit` replaces the log's `max_record_bytes`.
     pub(in crate::log) fn stage<'a>(
         &mut self,
         records: impl Iterator<Item: Borrow<NewRecord<'a>>>,
         entry: EntryId,
         size: BatchSize,
         origin: Origin,
+        record_limit: Option<u64>,
     ) -> Result<Appended, LogError> {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
 
         let first_offset = self.next;
+        let max_record_bytes = record_limit.unwrap_or(self.config.max_record_bytes);
         let keeps_batches_whole = self.role.keeps_batches_whole(&self.config);
         let now = unix_micros();
         let unsynced = self.n_unsynced();
@@ -234,7 +236,7 @@ impl Writer {
             timestamp_us = record.timestamp_us.unwrap_or(now).max(timestamp_us);
             stamp.timestamp_us = Some(timestamp_us);
             if keeps_times {
-                stamp.created_ms = record.displaced_ms(timestamp_us);
+                stamp.created_ms = record.displaced_ms_within(timestamp_us, max_record_bytes);
             }
             n_more -= 1;
             stamp.batch.has_more = keeps_batches_whole && n_more > 0;

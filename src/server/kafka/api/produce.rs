@@ -191,7 +191,7 @@ async fn submit_batch(
         (Records::Separate(batch), checked, memory)
     };
 
-    let append = Append { record_limit, keeps_times: true, ..Append::new(records, producer) };
+    let append = Append { record_limit, is_from_kafka: true, ..Append::new(records, producer) };
     let pending = match call.broker.logs.submit(name, log, append, checked).await {
         Ok(queued) => queued.pending,
         Err(SubmitError::Invalid(failure)) => return Err(failure),

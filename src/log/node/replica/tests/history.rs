@@ -125,7 +125,13 @@ pub(super) fn append_by(
     let mut extent = Extent { append_offset: Offset(next), ..Extent::default() };
     let mut frames = Vec::new();
     let records = values.iter().map(|value| NewRecord::new(value.as_bytes()));
-    extent.append(&mut frames, records, Origin { producer, ..Origin::default() }, next + 1);
+    extent.append(
+        &mut frames,
+        records,
+        Origin { producer, ..Origin::default() },
+        next + 1,
+        u64::MAX,
+    );
     (log, Command::Append(frames.into()))
 }
 

@@ -61,7 +61,13 @@ impl Updates {
         let mut extent =
             Extent { append_offset: Offset(self.records.len() as u64), ..Extent::default() };
         let mut frames = Vec::new();
-        extent.append(&mut frames, records, Origin::default(), self.history.rounds.len() as u64);
+        extent.append(
+            &mut frames,
+            records,
+            Origin::default(),
+            self.history.rounds.len() as u64,
+            u64::MAX,
+        );
         self.history.push(vec![(LOG, Command::Append(frames.into()))]);
         self.records.extend(batch);
     }

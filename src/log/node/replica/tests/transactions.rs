@@ -63,6 +63,7 @@ impl Script {
             [record].into_iter(),
             Origin { transaction: number, ..Origin::default() },
             1,
+            u64::MAX,
         );
         self.records.push(number);
         self.push(Command::Append(frames.into()))
