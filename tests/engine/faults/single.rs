@@ -306,7 +306,8 @@ fn a_log_that_does_not_sync_begins_before_the_segment_is_full() {
 fn an_early_sync_that_fails_latches_the_log() {
     let dir = LogDir::quick();
     let disk = Disk::default();
-    disk.fail_next(Call::Sync, EIO);
+    // The first sync is that of the new store.
+    disk.fail_after(1, Call::Sync, EIO);
     let log = much_appended(&disk, &dir);
     let end = Instant::now() + Duration::from_secs(20);
     while append(&log, &[b"x"]).is_ok() {
@@ -319,7 +320,8 @@ fn an_early_sync_that_fails_latches_the_log() {
 fn truncating_records_tells_of_an_early_sync_that_failed() {
     let dir = LogDir::quick();
     let disk = Disk::default();
-    disk.fail_next(Call::Sync, EIO);
+    // The first sync is that of the new store.
+    disk.fail_after(1, Call::Sync, EIO);
     let log = much_appended(&disk, &dir);
     let end = Instant::now() + Duration::from_secs(20);
     while disk.is_to_fail() {

@@ -314,7 +314,9 @@ impl LogDir {
     /// Marks the directory as an unfinished copy, durably.
     pub(in crate::log) fn mark_incomplete(&self) -> Result<(), LogError> {
         if !self.list()?.is_incomplete {
-            self.open_file(&self.path.join(INCOMPLETE_FILE), Access::CreateNew)?;
+            let path = self.path.join(INCOMPLETE_FILE);
+            let synced = self.open_file(&path, Access::CreateNew)?.sync_all();
+            synced.map_err(|error| LogError::io("sync", &path, error))?;
         }
         self.sync()
     }

@@ -8,7 +8,8 @@
 //! state, so no checkpoint can miss one. Whatever changes the directory later, such as starting the next segment, syncs
 //! as in any other log. The records are synced when the log is closed, or else by the checkpoint.
 //!
-//! Invariant: the names of all its logs are durable before a checkpoint is saved, also that of a snapshot.
+//! Invariant: the names and the first stores of all its logs are durable before a checkpoint is saved, also that of a
+//! snapshot.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -53,7 +54,7 @@ impl Replica {
         }
 
         for log in new {
-            match log.dir.sync() {
+            match sync_first_store(&log.dir).and_then(|()| log.dir.sync()) {
                 Ok(()) => {}
                 Err(error) if error.is_not_found() => {
                     return Err(self.fail(self.damaged(lost_directory(log))));
@@ -64,5 +65,15 @@ impl Replica {
 
         let synced = self.folder.dir.sync().and_then(|()| self.folder.root.sync());
         synced.map_err(|failure| self.fail(failure))
+    }
+}
+
+/// Nothing else syncs a store that stays empty. Without a journal, a file system may then lose the file, although its
+/// name is durable.
+fn sync_first_store(dir: &LogDir) -> Result<(), LogError> {
+    let path = dir.store_path(Offset(0));
+    match dir.open_file(&path, Access::Read) {
+        Err(error) if error.is_not_found() => Ok(()),
+        store => store?.sync_all().map_err(|error| LogError::io("sync", &path, error)),
     }
 }

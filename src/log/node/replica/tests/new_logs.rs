@@ -9,9 +9,10 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, apply_all, follow, for_each_end, receive, restart};
 use super::random::Random;
 use super::snapshots::copy;
-use crate::log::LogId;
 use crate::log::base::simulated::disk_call::Call;
+use crate::log::fs::FileSystem;
 use crate::log::node::replica::Command;
+use crate::log::{LogId, Offset};
 
 /// Creates five logs. With two open at a time, one is then closed with records, two are open, and two have never been
 /// opened.
@@ -81,6 +82,27 @@ fn a_checkpoint_syncs_new_logs_whether_they_are_open_or_closed() {
     let replica = node::create(&disk);
     follow(&replica, &history, 2, &mut 0).and_then(|()| replica.checkpoint()).unwrap();
     cut_often(&disk, &history);
+}
+
+#[test]
+fn a_checkpoint_syncs_the_empty_store_of_a_new_log_unless_that_was_removed() {
+    let history = new_logs();
+    let disk = MemoryDisk::new(true);
+    let replica = node::create(&disk);
+    follow(&replica, &history, 2, &mut 0).unwrap();
+    let [empty, removed] =
+        [4, 5].map(|id| replica.log(LogId(id)).unwrap().dir.store_path(Offset(0)));
+    disk.remove_file(&removed).unwrap();
+    let n_syncs = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&n_syncs);
+    disk.intercept(move |call, path| {
+        counted.fetch_add(usize::from(call == Call::Sync && path == empty), Ordering::SeqCst);
+        Ok(())
+    });
+
+    replica.checkpoint().unwrap();
+
+    assert_eq!(n_syncs.load(Ordering::SeqCst), 1);
 }
 
 /// The snapshot adds nothing to the new logs and brings no other one, so only their own syncs make them durable.

@@ -13,7 +13,7 @@ use crate::log::segment::{Segment, SegmentExtent};
 pub(in crate::log) const MAX_BATCH_BYTES: u64 = 64 << 20;
 
 /// Creates the files of a new segment. The directory is synced, so that their names are durable before any record in
-/// them is acknowledged.
+/// them is acknowledged. So is the empty store, which may soon be all that shows where the log ends.
 pub(in crate::log) fn start_segment(
     dir: &LogDir,
     config: &LogConfig,
@@ -22,6 +22,7 @@ pub(in crate::log) fn start_segment(
     let store_path = dir.store_path(base);
     let store = dir.open_file(&store_path, Access::CreateNew)?;
     let index = dir.open_file(&dir.index_path(base), Access::CreateNew)?;
+    store.sync_all().map_err(|error| LogError::io("sync", &store_path, error))?;
     dir.sync()?;
     Ok(active_segment(dir, config, base, (store, index), SegmentExtent::default()))
 }

@@ -13,6 +13,8 @@ pub(crate) struct Content {
     durable: Vec<u8>,
     live: Vec<u8>,
     pending: Vec<Change>,
+    /// Whether the file itself is on the disk. Until its first sync, its name may lead nowhere.
+    is_durable: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -56,7 +58,12 @@ impl Content {
         self.pending.push(change);
     }
 
+    pub(crate) const fn is_durable(&self) -> bool {
+        self.is_durable
+    }
+
     pub(crate) fn sync(&mut self) {
+        self.is_durable = true;
         for change in self.pending.drain(..) {
             change.apply(&mut self.durable);
         }
@@ -70,7 +77,7 @@ impl Content {
             1 => self.live.clone(),
             _ => self.torn(numbers),
         };
-        Content { durable: left.clone(), live: left, pending: Vec::new() }
+        Content { durable: left.clone(), live: left, pending: Vec::new(), is_durable: true }
     }
 
     fn torn(&self, numbers: &mut Numbers) -> Vec<u8> {

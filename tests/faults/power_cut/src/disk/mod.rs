@@ -1,7 +1,8 @@
 //! A disk: files and directories, each with the state that programs see and the state that survives a power cut.
 //!
 //! Syncing a file makes its bytes and its length durable, but not its name. Syncing a directory makes its names
-//! durable. POSIX promises no more than that.
+//! durable, but not their files: a file that was never synced may vanish all the same, as on ext4 without a journal.
+//! POSIX promises no more than that.
 
 mod content;
 mod names;
@@ -77,7 +78,8 @@ impl Disk {
             let node = match &self.nodes[&inode] {
                 Node::File(content) => Node::File(content.after_cut(numbers)),
                 Node::Dir(names) => {
-                    let names = names.after_cut(numbers);
+                    let mut names = names.after_cut(numbers);
+                    names.retain(|_, inode| !self.may_vanish(*inode) || numbers.one_in(2));
                     reached.extend(names.values());
                     Node::Dir(Names::of(names))
                 }
@@ -85,6 +87,10 @@ impl Disk {
             left.nodes.insert(inode, node);
         }
         left
+    }
+
+    fn may_vanish(&self, inode: u64) -> bool {
+        matches!(&self.nodes[&inode], Node::File(content) if !content.is_durable())
     }
 }
 
@@ -107,6 +113,19 @@ mod tests {
         assert!((0..50).any(|seed| is_there(&disk, seed)));
         assert!(!(0..50).all(|seed| is_there(&disk, seed)));
         disk.dir(ROOT).expect("a directory").sync();
+        assert!((0..50).all(|seed| is_there(&disk, seed)));
+    }
+
+    #[test]
+    fn a_file_that_was_never_synced_is_lost_although_its_name_was() {
+        let mut disk = Disk::empty();
+        let inode = disk.create(ROOT, "file", Node::File(Content::default())).expect("a file");
+        disk.dir(ROOT).expect("a directory").sync();
+        let is_there = |disk: &Disk, seed| {
+            disk.after_cut(&mut Numbers::new(seed)).child(ROOT, "file").is_some()
+        };
+        assert!(!(0..50).all(|seed| is_there(&disk, seed)));
+        disk.file(inode).expect("a file").sync();
         assert!((0..50).all(|seed| is_there(&disk, seed)));
     }
 }
