@@ -46,6 +46,7 @@ impl Client {
             compacted_to: Offset(response.compacted_to),
             purged_to: Offset(response.purged_to),
             lost_to: Offset(response.lost_to),
+            ends_segment: false,
             highest_transaction: response.highest_number,
             has_batches: response.has_batches,
             is_compressed: response.compressed,

@@ -63,6 +63,7 @@ impl From<Frames> for peers::Frames {
             compressed: frames.is_compressed || frames.needs_compression,
             counted_bytes: frames.count,
             has_batches: frames.has_batches,
+            ends_segment: frames.ends_segment,
             producers: Default::default(),
             unconfirmed_tag: None,
         }
@@ -82,6 +83,7 @@ impl From<peers::Frames> for Frames {
             is_compressed: frames.compressed,
             count: frames.counted_bytes,
             has_batches: frames.has_batches,
+            ends_segment: frames.ends_segment,
             ..Frames::default()
         }
     }

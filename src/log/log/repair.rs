@@ -16,7 +16,11 @@ impl Log {
         let mut repaired = repaired;
         self.permanent_rejection().map_or(Ok(()), Err)?;
         check(&repaired)?;
-        let input = repaired.find_input(&self.view)?;
+        let mut input = repaired.find_input(&self.view)?;
+        if !repaired.rest().is_empty() {
+            input =
+                self.split_withheld(&input, repaired.rest().start)?.ok_or(RepairError::Changed)?;
+        }
         repaired.new.move_to(&self.dir)?;
         let is_swapped = self.swap(&[input], &repaired.new, &repaired.pack)?;
         if is_swapped { Ok(()) } else { Err(RepairError::Changed) }

@@ -44,6 +44,31 @@ impl Log {
         Arc::new(Segment::withheld(Arc::new(self.dir.clone()), offsets))
     }
 
+    /// Divides a withheld segment at an offset, and returns its first part. `None` if the log no longer has it.
+    pub(super) fn split_withheld(
+        &self,
+        withheld: &Arc<Segment>,
+        at: Offset,
+    ) -> Result<Option<Arc<Segment>>, LogError> {
+        let _removing = self.removing.lock();
+        let is_it = |listed: &Arc<Segment>| Arc::ptr_eq(listed, withheld);
+        if !self.view.segments().holding(withheld.base).is_some_and(is_it) {
+            return Ok(None);
+        }
+        // An index without a store shows where the second part begins. Without it, a pack of the first part would end
+        // too early, and be withheld again when the log is next opened.
+        self.dir.replace_file(&self.dir.index_path(at), |_| Ok(()))?;
+
+        let first = self.withheld_segment(withheld.base..at);
+        let _writer = self.writer();
+        let mut segments =
+            Vec::from_iter(self.view.segments().iter().filter(|it| !is_it(it)).cloned());
+        segments.extend([Arc::clone(&first), self.withheld_segment(at..withheld.next())]);
+        segments.sort_by_key(|segment| segment.base);
+        self.view.set_segments(segments.into());
+        Ok(Some(first))
+    }
+
     /// Puts a confirmed segment in the place of the withheld one, whose later offsets stay withheld. Returns `false` if
     /// the log no longer withholds it, or if it would bring a deleted key back.
     pub(in crate::log) fn take_confirmed(&self, confirmed: &Arc<Segment>) -> bool {

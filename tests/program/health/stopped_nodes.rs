@@ -5,11 +5,12 @@
 use std::fs::{self, File};
 use std::path::PathBuf;
 
+use proglog::log::CatalogReader;
 use rustix::process::Signal;
 
 use super::scrub::{NEVER, flip, position_of, wait_for_damaged_files};
 use super::support::{dir_of, start};
-use crate::servers::{Servers, proglog};
+use crate::servers::{NAMES, Servers, proglog};
 use crate::waiting::until;
 
 fn value(offset: usize) -> String {
@@ -17,7 +18,7 @@ fn value(offset: usize) -> String {
 }
 
 /// Sends a record with an idempotency key, and returns the response.
-async fn append(servers: &Servers, number: usize, offset: usize) -> String {
+pub(super) async fn append(servers: &Servers, number: usize, offset: usize) -> String {
     let key = format!("Idempotency-Key: key-{offset}\r\n");
     let value = value(offset);
     let append = async || servers.call(number, "POST /v1/logs/orders/records", &key, &value).await;
@@ -25,7 +26,7 @@ async fn append(servers: &Servers, number: usize, offset: usize) -> String {
 }
 
 /// Three nodes without a scrub. Their log `orders` has segments of two records at the offsets 0, 2 and 4.
-async fn with_orders() -> Servers {
+pub(super) async fn with_orders() -> Servers {
     let servers = Servers::start_with(&[NEVER]).await;
     let leader = servers.leader().await;
     servers.run(leader, "logs create orders --segment-bytes 1KiB").await.expect("a log");
@@ -54,7 +55,27 @@ async fn wait_until_well(servers: &Servers) {
     until("the status passes", async || servers.run(0, "cluster status --check").await.ok()).await;
 }
 
-async fn assert_serves(servers: &Servers, number: usize, offsets: impl IntoIterator<Item = usize>) {
+/// Waits until a node has repaired something, and knows of no more damage.
+pub(super) async fn wait_until_repaired(servers: &Servers, number: usize) {
+    let has_note = |said: &String| said.contains(&format!("{} has repaired", NAMES[number]));
+    let status = async || servers.run(number, "cluster status --check").await.ok().filter(has_note);
+    until("the status passes after a repair", status).await;
+}
+
+/// Stops a node, and demands that its own files are sound and have this many records of `orders`.
+pub(super) async fn assert_files_have(servers: &mut Servers, number: usize, n_records: usize) {
+    assert!(servers.end(number, Signal::TERM));
+    let dir = servers.log_dir(number).display().to_string();
+    proglog(&["-d", &dir, "verify"]).await.expect("a sound directory");
+    let read = proglog(&["-d", &dir, "--log", "orders", "read"]).await.expect("the records");
+    assert_eq!(Vec::from_iter(read.lines()), Vec::from_iter((0..n_records).map(value)));
+}
+
+pub(super) async fn assert_serves(
+    servers: &Servers,
+    number: usize,
+    offsets: impl IntoIterator<Item = usize>,
+) {
     for offset in offsets {
         let path = format!("/v1/logs/orders/records/{offset}");
         let body = servers.wait_for_status(number, &path, 200).await;
@@ -102,6 +123,46 @@ async fn a_node_without_repairs_only_reports_and_with_them_becomes_sound() {
     assert!(retried.contains(r#""duplicate":true"#), "TWICE: {retried}");
     assert!(servers.end(2, Signal::TERM));
     proglog(&["-d", &dir, "verify"]).await.expect("a sound directory");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
+async fn lost_neighbours_come_back_as_the_segments_that_the_peers_have() {
+    let mut servers = with_orders().await;
+    for offset in 6..10 {
+        append(&servers, 0, offset).await;
+    }
+    assert_serves(&servers, 2, [9]).await;
+    assert!(servers.end(2, Signal::TERM));
+    let lost = [2, 4, 6];
+    lost.into_iter().for_each(|base| delete(&servers, 2, base));
+
+    start(&mut servers, 2).await;
+    wait_until_repaired(&servers, 2).await;
+    assert!(lost.into_iter().all(|base| store(&servers, 2, base).exists()));
+    assert_files_have(&mut servers, 2, 10).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
+async fn a_repair_that_gets_only_halfway_keeps_its_records_after_a_restart() {
+    let mut servers = with_orders().await;
+    for number in 0..3 {
+        assert!(servers.end(number, Signal::TERM));
+        delete(&servers, number, 2);
+    }
+    delete(&servers, 2, 0);
+    (0..3).for_each(|number| servers.start_one(number));
+    until("the first segment is back", async || store(&servers, 2, 0).exists().then_some(())).await;
+    (0..3).for_each(|number| assert!(servers.end(number, Signal::TERM)));
+
+    // No peer is there to confirm the new segment.
+    servers.start_one(2);
+    let catalog =
+        CatalogReader::open(&servers.log_dir(2)).and_then(|it| it.load()).expect("a catalog");
+    let id = catalog.logs().find(|log| log.name.as_str() == "orders").expect("the log").id;
+    let path = format!("/v1/logs/orders/records/1?log_id={id}");
+    assert!(servers.wait_for_status(2, &path, 200).await.contains(&value(1)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

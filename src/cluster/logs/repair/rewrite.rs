@@ -87,19 +87,27 @@ impl Rewriter {
     ) -> Result<(), RepairError> {
         let earlier = match self.rewrite(offset, sources).await {
             Err(RepairError::NeedsEarlierSegments(earlier)) => earlier,
-            result => return result,
+            result => return result.map(drop),
         };
         let mut own_last = sources.to_vec();
         own_last.sort_by_key(|source| *source == Source::Own);
         for base in earlier {
-            self.rewrite(base, &own_last).await?;
+            let mut next = Some(base);
+            while let Some(start) = next {
+                next = self.rewrite(start, &own_last).await?;
+            }
             let log = self.log.name.as_str();
             tracing::info!(log, segment = base.0, "replaced a segment, to repair a later one");
         }
-        self.rewrite(offset, &own_last).await
+        self.rewrite(offset, &own_last).await.map(drop)
     }
 
-    async fn rewrite(&mut self, offset: Offset, sources: &[Source]) -> Result<(), RepairError> {
+    /// Returns where the rest of the segment begins, if its pack has ended early.
+    async fn rewrite(
+        &mut self,
+        offset: Offset,
+        sources: &[Source],
+    ) -> Result<Option<Offset>, RepairError> {
         let result = self.write_and_commit(offset, sources).await;
         // A measurement of the disk holds this lock while it waits for the disk.
         self.blocking(|it| {
@@ -113,7 +121,7 @@ impl Rewriter {
         &mut self,
         offset: Offset,
         sources: &[Source],
-    ) -> Result<(), RepairError> {
+    ) -> Result<Option<Offset>, RepairError> {
         // Without a quorum the last step would fail, so nothing is fetched.
         self.catch_up().await?;
         let begin = move |it: &mut Rewriter| it.replica().begin_repair(&it.log, offset, now_us());

@@ -111,6 +111,11 @@ impl Replica {
         segment.with_record(offset, &|record: &RecordRef<'_>| record.tag()).ok()
     }
 
+    /// Where the candidate at `base` ends, if there is one.
+    pub(super) fn candidate_end(&self, log: LogId, base: Offset) -> Option<Offset> {
+        self.candidates.lock().get(&(log, base)).map(|(candidate, _)| candidate.segment.next())
+    }
+
     /// Forgets the candidate whose store a repair has replaced.
     pub(super) fn forget_candidate(&self, log: LogId, base: Offset) {
         self.candidates.lock().remove(&(log, base));

@@ -19,7 +19,8 @@ use crate::log::base::system::dir::{LogDir, RAFT_DIR};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::log::Log;
-use crate::log::single::packing::repair::{RepairedSegment, SegmentRepair};
+use crate::log::single::opening::bounds::lost_start_damage;
+use crate::log::single::packing::repair::{EarlyEnd, RepairedSegment, SegmentRepair};
 use crate::log::single::packing::repair_error::{Protection, RepairError};
 use crate::log::single::reading::frames::Frames;
 
@@ -66,7 +67,14 @@ impl Replica {
         let segment = segment.filter(|it| start < it.next()).ok_or(RepairError::Changed)?;
         let dir = self.repair_dir();
         self.folder.create(&dir)?;
-        Ok(SegmentRepair::begin(&dir, &segment, start, compresses, layout, now_us)?)
+        let mut repair = SegmentRepair::begin(&dir, &segment, start, compresses, layout, now_us)?;
+        if segment.is_withheld() {
+            repair.early_end = Some(EarlyEnd {
+                after: self.candidate_end(log.id, segment.base).unwrap_or(segment.base),
+                max_bytes: self.config_of(log, start).segment_bytes,
+            });
+        }
+        Ok(repair)
     }
 
     /// See [`SegmentRepair::add`].
@@ -84,14 +92,14 @@ impl Replica {
     }
 
     /// Takes a checkpoint, and replaces the damaged segment. After the last part, the caller has waited until this node
-    /// had applied a read index.
+    /// had applied a read index. If the pack has ended early, this returns its end, and reports the rest as damage.
     pub(crate) fn commit_repair(
         &self,
         log: &Arc<AppliedLog>,
         repaired: RepairedSegment,
         now_us: u64,
         find_protection: FindProtection<'_>,
-    ) -> Result<(), RepairError> {
+    ) -> Result<Option<Offset>, RepairError> {
         if repaired.newly_compacted_to().is_some() {
             self.scan_producers(log)?;
         }
@@ -119,9 +127,18 @@ impl Replica {
         };
 
         let base = repaired.pack.head.base;
-        self.with_log(log, |open| Ok(open.swap_repaired(repaired, |it| check(open, it))))??;
+        let rest = repaired.rest();
+        let swapped =
+            self.with_log(log, |open| Ok(open.swap_repaired(repaired, |it| check(open, it))))?;
+        // A swap that has failed may still have divided the segment.
+        let has_rest =
+            !rest.is_empty() && log.segments().iter().any(|it| it.base_offset == rest.start);
+        if has_rest {
+            self.note_damage(log, &LogError::Corrupt(lost_start_damage(&log.dir, &rest)));
+        }
+        swapped?;
         self.forget_candidate(log.id, base);
-        Ok(())
+        Ok(has_rest.then_some(rest.start))
     }
 
     /// Checks that a restart keeps all that the pack relies on. That includes the entries before `next_index`.

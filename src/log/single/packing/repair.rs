@@ -12,6 +12,9 @@
 //! 5. The pack counts no more towards a size limit than the old segment did. The count of a withheld segment is
 //!    unknown, so its pack takes the count that the peers send.
 //!
+//! A withheld segment may stand for many lost ones, and retention frees only whole segments. So its pack ends where a
+//! peer's segment does. The later offsets stay withheld, and get a repair of their own.
+//!
 //! `log/node/replica/repair.rs` adds the rules that concern a node's checkpoint.
 
 use std::ops::Range;
@@ -71,11 +74,23 @@ impl OldSegment {
     }
 }
 
+/// Where the pack of a withheld segment may end early.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::log) struct EarlyEnd {
+    /// The pack has to go beyond this offset, because it replaces a store that may have the records up to there.
+    pub(in crate::log) after: Offset,
+    /// The size at which it ends even if the peer's segment doesn't.
+    pub(in crate::log) max_bytes: u64,
+}
+
 /// A repair that still lacks some parts. Dropping it deletes its file.
 #[derive(Debug)]
 pub(crate) struct SegmentRepair {
     old: OldSegment,
     new: NewPack,
+    /// Where the pack is to end.
+    end: Offset,
+    pub(in crate::log) early_end: Option<EarlyEnd>,
     /// The offset up to which all parts so far are compacted.
     clean_to: Offset,
     /// The newest timestamp that the old segment has shown. A peer may have removed that record.
@@ -123,6 +138,8 @@ impl SegmentRepair {
         Ok(SegmentRepair {
             old,
             new,
+            end: old.end(),
+            early_end: None,
             clean_to: Offset(u64::MAX),
             last_timestamp_us: old.head.last_timestamp_us,
             reserved_bytes: 0,
@@ -133,7 +150,7 @@ impl SegmentRepair {
 
     /// The offsets that no part has covered yet.
     pub(crate) fn missing(&self) -> Range<Offset> {
-        self.new.head().end..self.old.end()
+        self.new.head().end..self.end
     }
 
     /// How far a peer has to have compacted the log.
@@ -165,7 +182,16 @@ impl SegmentRepair {
         writer.head.compacted_to = writer.head.compacted_to.max(frames.compacted_to);
         // The records of stored batches arrive expanded, and would otherwise take many times their space.
         writer.head.is_compressed |= frames.is_compressed || frames.needs_compression;
-        copy_frames(writer, &path, &frames, false, FrameSource::Foreign)?;
+        let ends_batch = copy_frames(writer, &path, &frames, false, FrameSource::Foreign)?;
+
+        let head = &mut writer.head;
+        if let Some(EarlyEnd { after, max_bytes }) = self.early_end
+            && head.end > after
+            && (frames.ends_segment || ends_batch && head.table_position >= max_bytes)
+        {
+            self.end = head.end;
+            head.purged_to = head.purged_to.min(head.end);
+        }
         Ok(())
     }
 
@@ -300,6 +326,11 @@ impl RepairedSegment {
     /// Whether the node had no records there that the pack could take away from a reader.
     pub(in crate::log) const fn replaces_withheld(&self) -> bool {
         self.old.is_withheld
+    }
+
+    /// The offsets of the old segment that come after the pack, and stay withheld.
+    pub(in crate::log) fn rest(&self) -> Range<Offset> {
+        self.pack.head.end..self.old.end()
     }
 
     /// Whether the pack breaks rule 5. Only one that stores no count can, since it counts its size.

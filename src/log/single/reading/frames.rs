@@ -55,6 +55,8 @@ pub struct Frames {
     /// If this is beyond `next`, the offsets from `next` up to it are lost, too, and have tombstones like the last
     /// frame. A lost block of a compacted log may span billions of offsets, and a copy needn't read them one by one.
     pub lost_to: Offset,
+    /// Whether they reach the end of their segment, if the source tells it.
+    pub(crate) ends_segment: bool,
     /// The highest number of a transaction in the frames; 0 if none belongs to one. A snapshot doesn't transfer it.
     pub(crate) highest_transaction: u64,
     /// Whether some of them may be whole stored batches. Without this, a copy rejects such a frame.
@@ -149,6 +151,7 @@ impl Frames {
             let lost_end = scan.end_of_lost_block(frames.next);
             frames.lost_to = lost_end.unwrap_or_default().min(range.end);
         }
+        frames.ends_segment = frames.end() >= pinned.offsets.end;
 
         match filled {
             // The next call reports the error.

@@ -51,7 +51,7 @@ fn repair([own, peer]: &[Replica; 2], now_us: u64, room: &mut Room) -> Result<()
         repair.flush(room)?;
     }
     let repaired = repair.finish(room)?;
-    own.commit_repair(&log, repaired, now_us, &|_, _, _| Ok(None))
+    own.commit_repair(&log, repaired, now_us, &|_, _, _| Ok(None)).map(drop)
 }
 
 #[test]
