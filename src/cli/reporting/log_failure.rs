@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::exit::Exit;
 use super::failure::Failure;
-use super::output::quoted;
+use super::node_advice;
 use super::suggestions::fill_name;
 use crate::log::{CatalogError, LogError, LogName};
 use crate::text::error_class::ErrorClass;
@@ -135,11 +135,11 @@ fn hint(error: &LogError) -> Option<String> {
             "append and truncate through the cluster, with --server HOST:PORT; a running node mends its own \
              records, and `proglog verify` says what to do about other damage"
         }
-        LogError::NodeDamaged { dir, .. } => return Some(replace_node(dir)),
+        LogError::NodeDamaged { dir, .. } => return Some(node_advice::for_records(dir)),
         // The file lies in the folder `raft`, of the node or of its WAL.
         LogError::MemberDamaged { path, .. } => {
             let dir = path.ancestors().nth(2)?;
-            return Some(replace_node(
+            return Some(node_advice::replace(
                 dir.parent().filter(|_| dir.ends_with("wal")).unwrap_or(dir),
             ));
         }
@@ -177,16 +177,6 @@ fn hint(error: &LogError) -> Option<String> {
         _ => return None,
     };
     Some(hint.to_owned())
-}
-
-/// The hint for a node's damaged directory. The directory may be the last copy, so the hint says to keep it.
-pub(crate) fn replace_node(dir: &Path) -> String {
-    format!(
-        "don't delete the directory. If the other nodes have a quorum, replace this one: move the directory aside, start \
-         the node with an empty one and --initial-nodes or --join, then run `proglog cluster replace NAME`. If their data \
-         is lost for good, `proglog -d {} cluster recover` says how to save what is left",
-        quoted(dir.as_os_str())
-    )
 }
 
 fn is_without_lock_service(error: &std::io::Error) -> bool {

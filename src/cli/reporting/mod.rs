@@ -2,7 +2,7 @@
 //!
 //! - Results: `output` (text and JSON), `place`, `applied_settings`, `streams` (standard streams), `context` (the global flags).
 //! - Errors: `failure` and `exit` (exit codes); `log_failure`, `client_failure` and `backup_failure` add hints.
-//!   `suggestions` completes the commands in hints and notes.
+//!   `suggestions` completes the commands in hints and notes, and `node_advice` says what a damaged node needs.
 //! - Diagnostics: `logging`, `log_queue`, `traces` (OpenTelemetry), `progress`, `recovery_notes`,
 //!   `retention_notes`, `held_back`.
 
@@ -16,6 +16,7 @@ pub(super) mod log_failure;
 mod log_queue;
 pub(super) mod log_rows;
 pub(super) mod logging;
+pub(super) mod node_advice;
 pub(super) mod output;
 pub(super) mod place;
 pub(super) mod progress;

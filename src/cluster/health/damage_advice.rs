@@ -22,6 +22,10 @@ pub(super) fn with_repair(info: &NodeInfo, step: &str) -> String {
         }
         Repair::Running => format!("its repair has failed: {obstacle}"),
         Repair::Retrying => format!("its repair has failed: {obstacle}; if that lasts, {step}"),
+        Repair::AfterRestart => format!(
+            "restart it: it then repairs the damage from its peers, or its error names the step that it needs. If \
+             that doesn't help, {step}"
+        ),
         Repair::Unspecified if obstacle.is_empty() => step.to_owned(),
         Repair::Unspecified => format!("it doesn't repair the damage ({obstacle}); {step}"),
     }

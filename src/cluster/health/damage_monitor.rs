@@ -32,8 +32,9 @@ async fn search(member: &Member) {
     loop {
         sleep(SEARCH_INTERVAL).await;
         let replica = Arc::clone(member.consensus.replica());
-        if let Ok(Some(damage)) = spawn_blocking(move || replica.find_damage()).await {
-            member.links.damage.note_fatal(&damage);
+        let find = move || Some((replica.find_damage()?, replica.needs_only_restart()));
+        if let Ok(Some((damage, needs_only_restart))) = spawn_blocking(find).await {
+            member.links.damage.note_fatal(&damage, needs_only_restart);
         }
     }
 }

@@ -15,8 +15,8 @@ pub(crate) struct Damage {
     scrub: Arc<ScrubState>,
     /// A node that a program embeds runs no scrub and no repair, so its findings last until it stops.
     is_embedded: bool,
-    /// The damage that has stopped the applier, such as a lost directory.
-    fatal: OnceLock<String>,
+    /// The damage that has stopped the applier, such as a lost WAL, and whether a restart leads to its repair.
+    fatal: OnceLock<(String, Repair)>,
     /// A peer that has records which this node has just failed to serve, since the peer's copy doesn't fit its own.
     pub(crate) better_peer: Mutex<Option<u64>>,
 }
@@ -32,24 +32,29 @@ impl Damage {
     }
 
     /// Records and logs the damage that has stopped the applier.
-    pub(crate) fn note_fatal(&self, damage: &LogError) {
-        if self.fatal.set(damage.to_string()).is_ok() {
+    pub(crate) fn note_fatal(&self, damage: &LogError, needs_only_restart: bool) {
+        let repair = if needs_only_restart && self.scrub.repairs.is_on() {
+            Repair::AfterRestart
+        } else {
+            Repair::Unspecified
+        };
+        if self.fatal.set((damage.to_string(), repair)).is_ok() {
             tracing::error!("{damage}; `proglog cluster status` says what to do");
         }
     }
 
     pub(crate) fn first(&self) -> Option<String> {
-        self.fatal.get().cloned().or_else(|| self.scrub.summary())
+        self.fatal.get().map(|(damage, _)| damage.clone()).or_else(|| self.scrub.summary())
     }
 
     /// Adds the damage to this node's gossip, and whether the node expects to repair it.
     pub(crate) fn add_to(&self, info: NodeInfo) -> NodeInfo {
         // The damage is read first. A new finding would otherwise look like one that is never repaired.
         let damage = self.first().unwrap_or_default();
-        let (repair, repair_obstacle) = if self.is_embedded || self.fatal.get().is_some() {
-            (Repair::Unspecified, String::new())
-        } else {
-            self.scrub.repairs.outlook(&self.scrub.findings())
+        let (repair, repair_obstacle) = match self.fatal.get() {
+            Some((_, repair)) => (*repair, String::new()),
+            None if self.is_embedded => (Repair::Unspecified, String::new()),
+            None => self.scrub.repairs.outlook(&self.scrub.findings()),
         };
         NodeInfo { damage, repair: repair.into(), repair_obstacle, ..info }
     }

@@ -13,6 +13,7 @@
 //! - `producers`: completing and saving the producer tables
 //! - `outcomes`: saving the aborts of transactions, and the file with them that comes with a snapshot
 //! - `lost_files`: files and directories that vanish while the node runs
+//! - `lost_dirs`: whether the missing directory of a log may be created, and the log repaired
 //! - `scrub`: damage in the WAL, and in the other files that the next start needs
 //! - `ballast`: disk space that is reserved, so that the node can still work on a full disk
 //! - `packing`: compressing and compacting the segments that the checkpoint covers
@@ -45,6 +46,7 @@ mod deletion;
 mod fingerprint;
 mod inspect;
 mod log_files;
+mod lost_dirs;
 mod lost_files;
 mod migrate;
 mod new_logs;

@@ -152,7 +152,7 @@ fn a_node_that_has_lost_files_is_rejected_with_advice_that_saves_the_rest() {
     for (names, finding, left) in cases {
         let place = killed_with_three_segments();
         remove(&place, names);
-        let advice = ["don't delete the directory", "cluster replace", "cluster recover"];
+        let advice = ["don't delete the directory", "cluster recover"];
         let verified = place.run("verify");
         assert_rejected(&verified, 3, &advice);
         assert!(verified.stdout.contains(finding), "{}", verified.stdout);

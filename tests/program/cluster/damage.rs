@@ -49,13 +49,13 @@ async fn assert_is_damaged(servers: &Servers, hurt: usize, finding: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
-async fn a_directory_that_vanishes_stops_its_node() {
+async fn a_node_stops_if_the_directory_of_its_only_named_log_vanishes() {
     let (servers, hurt, dir) = with_orders().await;
     fs::rename(dir, servers.log_dir(hurt).with_extension("gone")).expect("moved away");
     assert_is_damaged(&servers, hurt, "log orders").await;
     append(&servers, (hurt + 1) % 3).await;
     servers.wait_for_status(hurt, "/readyz", 503).await;
-    assert_is_damaged(&servers, hurt, "log orders").await;
+    assert_is_damaged(&servers, hurt, "restart it").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

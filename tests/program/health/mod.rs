@@ -5,6 +5,7 @@
 //! - `links`: directories that share their files after `cp -al`
 //! - `logging`: a standard error that nobody reads
 //! - `loss_table`: reads and truncations by offset and by time, beside each kind of loss
+//! - `lost_dirs`: a node without the directory of a log
 //! - `lost_segments`: a standalone log without its first or last segment
 //! - `remedies`: what `verify` and `repair` say about copies of a damaged log
 //! - `repair`: nodes that repair damage from their peers, and the advice if they can't
@@ -21,6 +22,7 @@ mod hanging_disk;
 mod links;
 mod logging;
 mod loss_table;
+mod lost_dirs;
 mod lost_segments;
 mod remedies;
 mod repair;

@@ -1,6 +1,6 @@
 //! Opens the log for `serve`, while the server already listens.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tokio::net::TcpListener;
@@ -8,9 +8,10 @@ use tokio::task;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::{Failure, failed};
+use crate::cli::reporting::node_advice;
 use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
-use crate::log::{Log, LogConfig};
+use crate::log::{Log, LogConfig, LogError};
 use crate::service::vitals::ScrubState;
 use crate::service::{
     DiskWatch, LocalLogSet, LocalLogSetConfig, LogRegistry, Logs, Packing, Retention, ServedBucket,
@@ -89,8 +90,9 @@ impl ClusterOpener {
         let marks = self.config.watermarks;
         self.metrics.watch_disk(move || disk_figures(&dir, marks));
         let metrics = Some(Arc::clone(&self.metrics));
-        let node =
-            Node::start_on(self.listener, self.config, self.limits, self.parts, metrics).await?;
+        let dir = self.config.dir.clone();
+        let started = Node::start_on(self.listener, self.config, self.limits, self.parts, metrics);
+        let node = started.await.map_err(|error| failed_start(&error, &dir))?;
         let packed = node.log().pack(self.packing);
         packed.map_err(|error| failed("start the thread for packing", &error))?;
         // Retention comes second, since it has to know which logs are compressed.
@@ -98,6 +100,17 @@ impl ClusterOpener {
         retained.map_err(|error| failed("start the thread for retention", &error))?;
         Ok(node)
     }
+}
+
+/// The usual hint for a damaged node is to start it, which has just failed.
+fn failed_start(error: &LogError, dir: &Path) -> Failure {
+    let failure = Failure::from(error);
+    let hint = match error {
+        LogError::NodeDamaged { .. } => Some(node_advice::for_failed_start(dir)),
+        LogError::DanglingLink { .. } => node_advice::for_missing_volume(dir),
+        _ => None,
+    };
+    Failure { hint: hint.or(failure.hint), ..failure }
 }
 
 /// Everything that is needed to open a standalone log and start its background threads.

@@ -2,7 +2,7 @@
 
 use super::Checked;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::log_failure::replace_node;
+use crate::cli::reporting::node_advice;
 use crate::cli::system::log_dir;
 use crate::log::{Finding, FindingKind, Verdict};
 
@@ -35,7 +35,7 @@ pub(super) fn of(checked: &Checked, of_log: &Context, of_checked: &Context) -> V
                         .to_owned(),
                 );
             }
-            notes.push(replace_node(node.unwrap_or(&of_log.dir)));
+            notes.push(node_advice::replace(node.unwrap_or(&of_log.dir)));
             return notes;
         }
         Verdict::Damaged => return on_damage(checked, of_log, of_checked),

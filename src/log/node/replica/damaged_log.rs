@@ -33,8 +33,10 @@ pub(super) fn check_segments(
     stored: &StoredLog,
     config: &ReplicaConfig,
 ) -> Result<Option<Vec<SegmentInfo>>, LogError> {
+    // The caller has decided whether a missing directory may be created.
+    let is_usable = || matches!(dir.list(), Ok(_) | Err(LogError::NoSuchLog { .. }));
     match check_log(root, dir, stored) {
-        Err(_) if dir.list().is_ok() && has_peers(root, config) => Ok(None),
+        Err(_) if is_usable() && has_peers(root, config) => Ok(None),
         checked => checked.map(Some),
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::config::ReplicaConfig;
+use super::lost_dirs::LostDirs;
 use super::open::{check, check_named, lock_wal};
 use super::round::{Command, Round};
 use super::wal_entry::{EntryKind, WalEntry};
@@ -18,6 +19,7 @@ use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName};
 use crate::log::catalog::{Catalog, Checkpoint, LogsFolder, TransactionChange};
 use crate::log::checking::losses;
+use crate::log::checking::replica::check_wal;
 use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::node::wal::{Entry, MemberLog, Payload, Seat, Summary};
 use crate::log::single::reading::scan::Scan;
@@ -69,6 +71,18 @@ impl MemberLog {
             ) => Ok(true),
             checked => checked.map(|()| false),
         }
+    }
+
+    /// The logs whose directories a node lacks. Fails if its Raft files are damaged, which no repair mends. Reads no
+    /// segment of a log, and takes no lock.
+    pub(crate) fn lost_dirs(dir: &Path) -> Result<LostDirs, LogError> {
+        MemberLog::seat(dir)?;
+        let root = LogDir::open(Arc::new(OsFileSystem), dir)?;
+        let checkpoint = Checkpoint::load(&RaftDir::of(&root))?;
+        if !root.wal().has_writer()? {
+            check_wal(&root, &checkpoint)?;
+        }
+        LostDirs::of_checkpoint(&LogsFolder::of(&root), &checkpoint)
     }
 
     /// Fails if a stopped node with a WAL has lost data that it had acknowledged. Takes no lock.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use super::damaged_log::has_peers;
+use super::lost_dirs::LostDirs;
 use crate::log::base::raft::RaftDir;
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
 use crate::log::log::Log;
@@ -44,9 +45,9 @@ impl Replica {
         log.check_exists().err().unwrap_or_else(damage)
     }
 
-    /// Stops the applier if one of the node's directories is missing, or an active store that no peer can replace. This
-    /// check is needed because writes to an open file that was deleted still succeed, and their data is lost. Returns
-    /// the damage that has stopped the applier, whether this call found it or an earlier operation did.
+    /// Stops the applier if a directory or an active store is missing, and no peer can replace it. This check is needed
+    /// because writes to an open file that was deleted still succeed, and their data is lost. Returns the damage that
+    /// has stopped the applier, whether this call found it or an earlier operation did.
     pub(crate) fn find_damage(&self) -> Option<LogError> {
         if let Some(LogError::Closed) = self.failure.get() {
             return None;
@@ -81,9 +82,19 @@ impl Replica {
         // state, so a log that is being created can't look lost.
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         let found = BTreeSet::from_iter(self.folder.list()?.into_iter().map(|(id, _)| id));
-        let lost = logs.iter().find(|log| !log.name.is_default() && !found.contains(&log.id));
-        if let Some(log) = lost {
-            return Ok(Some(lost_directory(log)));
+        if logs.iter().any(|log| !log.name.is_default() && !found.contains(&log.id)) {
+            let lost = self.lost_dirs(&logs)?;
+            if !lost.may_be_created()
+                || !has_peers(root, &self.config)
+                || self.check_working().is_err()
+            {
+                return Ok(lost.finding());
+            }
+            lost.create(&self.folder)?;
+            lost.dirs
+                .iter()
+                .filter_map(|(id, _)| self.log(*id))
+                .for_each(|log| self.note_all_lost(&log));
         }
 
         let describe = |path: PathBuf| Some(format!("{} is missing", path.display()));
@@ -101,6 +112,28 @@ impl Replica {
         Ok(None)
     }
 
+    fn lost_dirs(&self, logs: &[Arc<AppliedLog>]) -> Result<LostDirs, LogError> {
+        let entries = Vec::from_iter(logs.iter().map(|log| self.entry(log)));
+        LostDirs::among(&self.folder, entries.iter().zip(logs.iter().map(|log| log.dir.clone())))
+    }
+
+    /// Whether the applier has stopped for missing directories of logs, which the next start can deal with.
+    pub(crate) fn needs_only_restart(&self) -> bool {
+        let logs = Vec::from_iter(self.state().logs.values().cloned());
+        let is_repairable = |lost: LostDirs| !lost.dirs.is_empty() && !lost.had_outcomes;
+        has_peers(&self.folder.root, &self.config) && self.lost_dirs(&logs).is_ok_and(is_repairable)
+    }
+
+    /// Reports the sealed segments of a log whose directory was missing.
+    fn note_all_lost(&self, log: &Arc<AppliedLog>) {
+        if log.files().log().is_none() {
+            // Opening the log reports them, and also its own failure.
+            let _ = self.with_log(log, |_| Ok(()));
+        } else if let [sealed @ .., _active] = &log.segments()[..] {
+            sealed.iter().for_each(|it| self.note_damage(log, &no_store(log, it.base_offset)));
+        }
+    }
+
     /// Lets new records go to a new store. The open log can still read the lost one, which a repair then writes anew.
     fn leave_lost_store(&self, log: &Arc<AppliedLog>) -> Result<(), LogError> {
         let stored = log.stored();
@@ -111,10 +144,6 @@ impl Replica {
         self.note_damage(log, &no_store(log, stored.segment));
         self.seal(log)
     }
-}
-
-pub(super) fn lost_directory(log: &AppliedLog) -> String {
-    format!("the directory of log {} is missing: {}", log.name, log.dir.path.display())
 }
 
 fn no_store(log: &AppliedLog, base: Offset) -> LogError {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use super::lost_files::lost_directory;
+use super::lost_dirs::lost_directory;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::Access;
 use crate::log::base::types::{LogError, LogId, LogName, Offset};
@@ -57,7 +57,7 @@ impl Replica {
             match sync_first_store(&log.dir).and_then(|()| log.dir.sync()) {
                 Ok(()) => {}
                 Err(error) if error.is_not_found() => {
-                    return Err(self.fail(self.damaged(lost_directory(log))));
+                    return Err(self.fail(self.damaged(lost_directory(&log.dir))));
                 }
                 Err(error) => return Err(self.fail(error)),
             }

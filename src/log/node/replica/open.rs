@@ -8,7 +8,8 @@ use super::applied_log::AppliedLog;
 use super::ballast::Ballast;
 use super::config::{READ_BYTES, ReplicaConfig};
 use super::cut_back::roll_back;
-use super::damaged_log::check_segments;
+use super::damaged_log::{check_segments, has_peers};
+use super::lost_dirs::LostDirs;
 use super::wal_entry::WalEntry;
 use super::{Replica, State, migrate};
 use crate::locks::Mutex;
@@ -46,11 +47,18 @@ pub(super) fn check(root: &LogDir) -> Result<Checked, LogError> {
     check_for_start(root, &ReplicaConfig::default())
 }
 
-/// Like [`check`], but accepts damaged segments if the node has peers.
+/// Like [`check`], but accepts damaged segments and some missing directories if the node has peers.
 fn check_for_start(root: &LogDir, config: &ReplicaConfig) -> Result<Checked, LogError> {
     let checkpoint = Checkpoint::load(&RaftDir::of(root))?;
     let folder = LogsFolder::of(root);
     checks::check_wal(root, &checkpoint)?;
+    let lost = LostDirs::of_checkpoint(&folder, &checkpoint)?;
+    if let Some(error) = lost.error(root)
+        && !(lost.may_be_created() && has_peers(root, config))
+    {
+        return Err(error);
+    }
+
     let segments = checkpoint.catalog.stored_logs().map(|log| {
         let dir = folder.log_dir(&log.name, log.id);
         let dir = replacement::find(&dir, &checkpoint)?.unwrap_or(dir);
@@ -174,6 +182,10 @@ impl Replica {
 
         replica.join_wal()?;
         replica.for_each_entry(u64::MAX, |_, _| Ok(()))?;
+        if !damaged.is_empty() {
+            LostDirs::of_checkpoint(&replica.folder, &replica.durable())?
+                .create(&replica.folder)?;
+        }
         replica.roll_back()?;
         let logs = Vec::from_iter(replica.state().logs.values().cloned());
         logs.iter().for_each(|log| log.adopt_stores(&log.segments()));
