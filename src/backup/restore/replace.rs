@@ -107,7 +107,7 @@ impl<'a> Replacement<'a> {
         &mut self,
         checked: &Plan<'_>,
     ) -> Result<Vec<LogName>, RestoreError> {
-        let unchanged = self.unchanged.iter().filter(|topic| topic.has_same_ids());
+        let unchanged = self.unchanged.iter().filter(|it| it.has_same_ids() && it.damage.is_none());
         let mut intact = Vec::from_iter(unchanged.map(|topic| topic.name.clone()));
         for topic in &mut self.topics {
             if topic.is_intact(checked)? {
@@ -135,6 +135,7 @@ impl<'a> Replacement<'a> {
             if topic.lacks_records()? {
                 self.topics.push(topic);
             } else {
+                topic.damage = topic.find_damage()?;
                 self.unchanged.push(topic);
             }
         }

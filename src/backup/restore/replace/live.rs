@@ -116,6 +116,29 @@ impl<'a> LiveLog<'a> {
         Ok((ChunkHead::gap(range.start..range.end.min(self.readable.start)), Vec::new()))
     }
 
+    /// Reads a range, and returns the error of its first damaged record.
+    pub(super) fn find_damage(
+        &self,
+        mut range: Range<Offset>,
+    ) -> Result<Option<RestoreError>, RestoreError> {
+        while !range.is_empty() {
+            range.start =
+                match self.server.frames(&self.entry, range.clone()).map_err(RestoreError::Read) {
+                    Ok(frames) => frames.end(),
+                    Err(error) if error.is_live_damage() => return Ok(Some(error)),
+                    Err(error) if error.is(Rejection::OutOfRange) => {
+                        let start = self.server.start_of(&self.entry)?;
+                        if start <= range.start {
+                            return Err(self.changed_history());
+                        }
+                        start
+                    }
+                    Err(error) => return Err(error),
+                };
+        }
+        Ok(None)
+    }
+
     /// Fails unless frames from `start` on fit the records that were copied before them.
     fn check_continued(&self, frames: &Frames, start: Offset) -> Result<(), RestoreError> {
         let tags = self.last_tag.zip(frames.previous_tag);

@@ -47,6 +47,8 @@ pub(crate) struct Topic<'a> {
     pub(crate) n_emptied: u64,
     /// The number of the backup's records that compaction has removed from the live topic, and would remove again.
     pub(crate) n_superseded: u64,
+    /// In a topic that stays as it is: the first damage at offsets that the backup lacks.
+    pub(crate) damage: Option<RestoreError>,
 }
 
 enum Relation {
@@ -100,6 +102,7 @@ impl<'a> Topic<'a> {
             n_dropped_lost: 0,
             n_emptied: 0,
             n_superseded: 0,
+            damage: None,
         })
     }
 
@@ -190,6 +193,20 @@ impl<'a> Topic<'a> {
             starts.push(expired_to.min(live.found.lowest).max(source.offsets().start));
         }
         Ok(self.count_superseded(&starts)?.is_some())
+    }
+
+    /// Looks for damage in the live records that [`Topic::lacks_records`] hasn't read, since the backup lacks them.
+    pub(super) fn find_damage(&self) -> Result<Option<RestoreError>, RestoreError> {
+        for (number, live) in self.live.iter().enumerate() {
+            let Range { start, end } = live.readable;
+            let read = self.sources.get(number).map_or(end..end, |it| it.offsets().start..it.end);
+            for unread in [start..read.start.min(end), read.end.max(start)..end] {
+                if let Some(damage) = live.find_damage(unread)? {
+                    return Ok(Some(damage));
+                }
+            }
+        }
+        Ok(None)
     }
 
     /// Fails if the live topic has removed delete markers that the backup never got.

@@ -213,7 +213,7 @@ impl Command<'_> {
         if !run.topics.is_empty() {
             self.advise_flush();
         }
-        Ok(())
+        Ok(replacement_report::check_sound(run)?)
     }
 
     fn advise_flush(&self) {

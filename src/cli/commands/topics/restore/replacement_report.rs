@@ -9,6 +9,7 @@ use super::groups::{name_groups, warn_of_retention};
 use super::report::{Report, describe_topic, print_settings};
 use crate::backup::restore::{Replacement, Topic};
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
 use crate::log::{GroupSummary, LogEntry};
 use crate::text::printable::printable;
@@ -41,8 +42,11 @@ pub(super) fn print(
     let mut sentences =
         Vec::from_iter(replaced.iter().map(|it| format!("{verb} {}", describe(it))));
     let mut complete = Vec::new();
-    for Topic { name, n_superseded, .. } in unchanged {
-        if *n_superseded == 0 {
+    for Topic { name, n_superseded, damage, .. } in unchanged {
+        if damage.is_some() {
+            sentences
+                .push(format!("topic {name} stays damaged: the backup lacks its damaged records"));
+        } else if *n_superseded == 0 {
             complete.push(name.as_str());
         } else {
             let records = counted(*n_superseded, "record");
@@ -66,6 +70,18 @@ pub(super) fn print(
         }
     }
     Ok(())
+}
+
+/// Fails if a topic has damage that the backup can't mend.
+pub(super) fn check_sound(run: Replacement<'_>) -> Result<(), Failure> {
+    let damaged = run.unchanged.into_iter().find_map(|topic| Some((topic.name, topic.damage?)));
+    let Some((topic, damage)) = damaged else { return Ok(()) };
+    let failure = Failure::from(damage);
+    let message = format!("damage remains in topic {topic}: {}", failure.message);
+    Err(Failure { message, ..failure }.hint(format!(
+        "try a backup that has these records. Without one, `proglog repair --topic={topic}` shows what a repair of a \
+         standalone server would discard, and `proglog cluster status` what a cluster needs"
+    )))
 }
 
 /// Warns of the records that are in neither place, and names the clients that need attention.
