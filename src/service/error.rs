@@ -231,8 +231,8 @@ impl ServiceError {
             ServiceError::Failed(error) => failure_hint(error),
             ServiceError::Closed => "the server is stopping; retry once it runs again",
             ServiceError::Damaged(_) => {
-                "records can still be read; stop the server, run `proglog verify`, then `proglog repair`, and start it \
-                 again"
+                "records can still be read; `proglog verify` on the server's directory says what to do, and works while \
+                 the server runs"
             }
             ServiceError::DiskFull(_) => {
                 "records can still be read; free some space: the server then resumes by itself, or its log says why not"

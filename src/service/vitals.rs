@@ -2,10 +2,12 @@
 //!
 //! - `waits`: how long clients' requests have been waiting
 //! - `scrub_state`, `finding`: the progress of the scrub, and the damage that is known
+//! - `advice`: what to do about that damage on a standalone server
 //! - `repairs`: a node's attempts to repair that damage
 //! - `producers`: the Kafka connections that have appended to each topic
 //! - `file_faults`: damage in other files than segments, such as the WAL
 
+mod advice;
 mod file_faults;
 mod finding;
 mod producers;
@@ -13,6 +15,7 @@ mod repairs;
 mod scrub_state;
 mod waits;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -101,16 +104,23 @@ impl Vitals {
         })
     }
 
-    /// The first damaged files of the logs that `is_visible` accepts. Other files count as the default log's.
+    /// The first damaged files of the logs that `is_visible` accepts. Other files count as the default log's. Each
+    /// advice of a standalone server comes once, with the first file to which it applies.
     pub(crate) fn damage(&self, is_visible: impl Fn(&LogName) -> bool) -> Vec<DamagedFile> {
-        let findings = self.scrub.iter().flat_map(|scrub| scrub.findings());
+        let Some(scrub) = &self.scrub else { return Vec::new() };
+        let findings = scrub.findings();
         let visible = findings
+            .iter()
             .filter(|finding| LogName::new(&finding.log).is_ok_and(|name| is_visible(&name)));
-        let describe = |finding: Finding| DamagedFile {
+        let mut given = BTreeSet::new();
+        let describe = |finding: &Finding| DamagedFile {
             first_offset: finding.offsets.as_ref().map(|offsets| offsets.start),
             last_offset: finding.offsets.as_ref().map(|offsets| offsets.end.saturating_sub(1)),
-            message: finding.to_string(),
-            log: finding.log,
+            message: match scrub.advice(finding, &findings) {
+                Some(advice) if given.insert(advice.clone()) => format!("{finding}; {advice}"),
+                _ => finding.to_string(),
+            },
+            log: finding.log.clone(),
         };
         let faults = if is_visible(&LogName::default()) { self.file_faults() } else { Vec::new() };
         let faults = faults

@@ -299,7 +299,7 @@ tests:
           - exp_labels: {severity: critical, instance: a, log: orders, file: 0.store, offsets: 7-9}
             exp_annotations:
               summary: "The log orders on a is damaged in 0.store, at offsets 7-9"
-              description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, one more backup and a restore lose nothing that the backup has; `proglog repair` says what else can be done."
+              description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, `proglog info` and `proglog verify` name the cheapest way to get the records back."
       - eval_time: 2h
         alertname: ProglogSegmentRepaired
         exp_alerts:

@@ -19,7 +19,7 @@ const LAYERS: [(&str, &[&str]); 20] = [
     ("bucket", &["log", "text"]),
     ("service", &["bucket", "decoding", "log", "text", "records", "wire", "security", "telemetry"]),
     ("registry", &["service", "decoding", "log", "security", "telemetry"]),
-    ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
+    ("cluster", &["service", "bucket", "log", "text", "wire", "security", "telemetry", "net"]),
     (
         "server",
         &[

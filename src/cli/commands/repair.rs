@@ -24,7 +24,7 @@ use crate::log::{
 
 const DETAILS: &str = "\
 Without --yes it prints a plan and changes nothing. If a backup or a bucket has the damaged records, discard
-nothing: run `proglog backup` or `proglog bucket flush` once more, and then `proglog restore`.
+nothing: the plan says how to restore the topic alone if that works, and otherwise all logs.
 
   --yes                 cut torn tails, rebuild indexes, remove empty leftovers: loses nothing
   --yes --accept-loss   also discard the records that the plan names; first their bytes are

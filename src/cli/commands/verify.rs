@@ -10,6 +10,7 @@ use std::path::Path;
 use clap::Args;
 use serde::Serialize;
 
+use self::advice::Advice;
 use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -120,7 +121,9 @@ pub(crate) fn run(
     checked.report_missing(context);
     if !context.is_json() {
         print_findings(&checked, "", context, out)?;
-        advice::of(&checked, context, context).iter().for_each(|note| context.note(note));
+        let mut advice = Advice::default();
+        advice.add(&checked, context, context);
+        advice.print(context);
     }
     // A damaged catalog fails only from here on, so that the default log is still checked.
     if let Err(error) = n_others {

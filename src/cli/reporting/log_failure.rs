@@ -155,8 +155,9 @@ fn hint(error: &LogError) -> Option<String> {
         }
         LogError::Catalog(CatalogError::LogMissing { name, .. }) => {
             return Some(format!(
-                "restore that directory from a backup, or give the log up with `proglog logs delete {name} --yes`. If \
-                 only its segments are gone, `proglog repair --log {name}` may let it continue at its old end"
+                "put that directory back, restore all logs from a backup, or give the log up with `proglog logs delete \
+                 {name} --yes`. If only its segments are gone, `proglog repair --log {name}` may let it continue at its \
+                 old end"
             ));
         }
         LogError::Catalog(CatalogError::TooManyLogs { .. }) => "delete a log, or raise --max-logs",

@@ -7,27 +7,34 @@ use std::path::{Path, PathBuf};
 use super::output::quoted;
 use crate::log::node::wal::MemberLog;
 
-/// The advice for damage that may lie only in the logs' segments and directories.
+/// The way for damage in the segments and directories of a node's logs, unless [`for_obstacle`] has another.
+pub(crate) const START: &str =
+    "start the node if it is stopped: it repairs damaged and missing records from its peers";
+
+/// The advice for damage that may lie only in the segments and directories of the logs.
 pub(crate) fn for_records(dir: &Path) -> String {
-    thread_local! {
-        /// A command may ask for each of thousands of logs, and each answer takes a look at all of them.
-        static KNOWN: RefCell<BTreeMap<PathBuf, String>> = RefCell::default();
-    }
-    KNOWN.with_borrow_mut(|known| {
-        known.entry(dir.to_owned()).or_insert_with(|| examine(dir)).clone()
-    })
+    for_obstacle(dir).unwrap_or_else(|| format!("{START}; {}", after_start(dir)))
 }
 
-fn examine(dir: &Path) -> String {
-    let is_repairable = MemberLog::lost_dirs(dir).is_ok_and(|lost| lost.may_be_created());
-    if !is_repairable || is_alone(dir) {
-        return for_failed_start(dir);
-    }
+/// What follows [`START`].
+pub(crate) fn after_start(dir: &Path) -> String {
     format!(
-        "start the node, which repairs damaged and missing records from its peers. It is to be replaced only if it \
-         doesn't start, or if `proglog cluster status` says so. Even then, {}",
+        "replace it only if it doesn't start, or if `proglog cluster status` says so. Even then, {}",
         replace(dir)
     )
+}
+
+/// `None` if nothing is known to keep the node from starting and repairing its logs.
+pub(crate) fn for_obstacle(dir: &Path) -> Option<String> {
+    thread_local! {
+        /// A command may ask for each of thousands of logs, and each answer takes a look at all of them.
+        static KNOWN: RefCell<BTreeMap<PathBuf, Option<String>>> = RefCell::default();
+    }
+    let examine = || {
+        let may_start = MemberLog::lost_dirs(dir).is_ok_and(|lost| lost.may_be_created());
+        (!may_start || is_alone(dir)).then(|| for_failed_start(dir))
+    };
+    KNOWN.with_borrow_mut(|known| known.entry(dir.to_owned()).or_insert_with(examine).clone())
 }
 
 /// The advice for a node that can't start as it is.

@@ -9,7 +9,6 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, quoted};
 use crate::log::node::wal::MemberLog;
 use crate::log::{self, LogError, LogReader};
-use crate::text::remedy::RESTORE_FIRST;
 
 /// The number of subdirectories that are searched for logs.
 const MAX_DIRECTORIES: usize = 1000;
@@ -64,11 +63,6 @@ pub(crate) fn finish_copy(dir: &Path) -> String {
          `proglog -d {} repair --yes --accept-loss` accepts it without the records, logs and cursors that it lacks",
         quoted(dir.as_os_str())
     )
-}
-
-/// The advice that comes first for damage in a standalone directory.
-pub(crate) fn restore_first(dir: &Path) -> String {
-    RESTORE_FIRST.replace("-d DIR", &format!("-d {}", quoted(dir.as_os_str())))
 }
 
 /// Checks a directory for a command that waits for records. An empty one is accepted, because a log may still be

@@ -107,7 +107,7 @@ impl Target {
                 let damage = status.refusal.filter(|(code, _)| code == "damaged");
                 let damage = damage.map(|(code, message)| {
                     Failure::new(Exit::Damaged, code, message)
-                        .hint("stop the server and run `proglog repair`")
+                        .hint("`proglog verify` says what to do, and works while the server runs")
                 });
                 let offsets = status.lowest..status.next;
                 Ok(Bounds { offsets, append_offset, stop, damage, first_lost })

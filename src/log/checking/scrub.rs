@@ -156,6 +156,11 @@ impl ScrubbedDir {
         Some((id, dir.name()?.to_owned(), damage))
     }
 
+    /// The directory with the segments of a log.
+    pub(crate) fn path_of(&self, name: &LogName, id: LogId) -> PathBuf {
+        self.folder.log_dir(name, id).path
+    }
+
     pub(crate) fn state_path(&self) -> PathBuf {
         self.folder.dir.path.join(STATE_FILE)
     }

@@ -93,7 +93,7 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
             "no record is lost; restore the file from a backup, or stop the server and run `proglog verify`, which says what to do"
         }
         CatalogError::LogMissing { .. } => {
-            "restore that directory from a backup, or delete the log"
+            "put that directory back; otherwise `proglog verify` on the server's directory says what to do"
         }
         CatalogError::NoSuchCursor { .. } => "list the cursors of the log, or set it",
         CatalogError::CursorMismatch { .. } => {

@@ -8,18 +8,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::advice::Advice;
 use super::file_faults::FileFaults;
 use super::finding::Finding;
 use super::repairs::Repairs;
 use crate::locks::{Condvar, Mutex};
 use crate::log::{CorruptReason, FileDamage, LogError, LogId, LogName, ScrubbedDir};
-
-/// A stop closes the server's files, and a deleted one is gone then. A backup never reads again what it has copied, so
-/// one more run completes it although its source is damaged.
-const STANDALONE_ADVICE: &str = "run `proglog backup --server ADDR DEST` (for a bucket, `proglog bucket flush`) after \
-    the last append and before you stop the server, which may have the only copy of a deleted file. If that backup has \
-    these records, `proglog restore` it into an empty directory, even if the run reports this damage. Otherwise stop \
-    the server, and run `proglog repair` for this log";
 
 #[derive(Debug)]
 pub(crate) struct ScrubState {
@@ -28,8 +22,8 @@ pub(crate) struct ScrubState {
     pub(crate) interval: Option<Duration>,
     pub(crate) file_faults: FileFaults,
     pub(crate) repairs: Repairs,
-    /// What an operator should do about damage.
-    advice: &'static str,
+    /// `None` on a node, whose status has the advice.
+    advice: Option<Advice>,
     shared: Mutex<Shared>,
     woken: Condvar,
     /// What the disk holds.
@@ -93,8 +87,7 @@ impl ScrubState {
         interval: Option<Duration>,
         is_node: bool,
     ) -> ScrubState {
-        let advice =
-            if is_node { "`proglog cluster status` says what to do" } else { STANDALONE_ADVICE };
+        let advice = (!is_node).then(Advice::default);
         let saved = Mutex::new(stored.clone());
         let shared = Mutex::new(Shared { stored, ..Shared::default() });
         ScrubState {
@@ -164,7 +157,11 @@ impl ScrubState {
     /// Records the error of a read if it shows damage in a segment, and returns whether it does.
     pub(crate) fn note(&self, error: &LogError) -> bool {
         let Some((id, log, damage)) = self.dir.locate(error) else { return false };
-        self.replace(&[], Some(Finding::new(id, log, damage)));
+        let finding = Finding::new(id, log, damage);
+        if let (Some(advice), LogError::StoreLost { .. }) = (&self.advice, error) {
+            advice.rule_out_replacement(&finding);
+        }
+        self.replace(&[], Some(finding));
         true
     }
 
@@ -193,13 +190,19 @@ impl ScrubState {
         if outdated.is_empty() && found.is_none() {
             return;
         }
+        if let Some(found) = &found
+            && !self.shared.lock().stored.findings.iter().any(|known| known.is_in_same_file(found))
+        {
+            self.prepare_advice(found);
+        }
+
         let mut shared = self.shared.lock();
         let findings = &mut shared.stored.findings;
         let before = findings.clone();
         findings.retain(|known| !outdated.contains(known) || Some(known) == found.as_ref());
         if let Some(found) = found {
             if outdated.is_empty() && !findings.iter().any(|known| known.is_in_same_file(&found)) {
-                self.log(&found);
+                self.log(&found, findings);
             }
             add(findings, found);
         } else {
@@ -213,8 +216,27 @@ impl ScrubState {
         }
     }
 
-    pub(crate) fn log(&self, finding: &Finding) {
-        tracing::error!("{finding}; {}", self.advice);
+    /// Logs a finding that a check has confirmed. This reads files.
+    pub(crate) fn log_again(&self, finding: &Finding) {
+        self.prepare_advice(finding);
+        self.log(finding, &self.findings());
+    }
+
+    fn log(&self, finding: &Finding, all: &[Finding]) {
+        let advice = self.advice(finding, all);
+        let advice = advice.as_deref().unwrap_or("`proglog cluster status` says what to do");
+        tracing::error!("{finding}; {advice}");
+    }
+
+    fn prepare_advice(&self, finding: &Finding) {
+        if let Some(advice) = &self.advice {
+            advice.examine(&self.dir, finding);
+        }
+    }
+
+    /// What to do about one of `all` findings of a standalone server.
+    pub(super) fn advice(&self, finding: &Finding, all: &[Finding]) -> Option<String> {
+        self.advice.as_ref().map(|advice| advice.of(finding, all))
     }
 
     /// Waits for this long, unless the server stops or the findings change. Continues with whether they have changed.

@@ -1,5 +1,6 @@
 //! Faults that a server has to survive or to report, although it still responds to its peers.
 //!
+//! - `advice`: following the advice for each kind of damage
 //! - `arenas`: the memory that the allocator keeps on a machine with many cores
 //! - `hanging_disk`: a standalone server whose reads never return
 //! - `links`: directories that share their files after `cp -al`
@@ -16,6 +17,7 @@
 //! - `status`: waiting clients, a bad or expiring peer certificate, and a node without the safeguards of the others
 //! - `stopped_nodes`: segments that were damaged while their node was stopped
 
+mod advice;
 #[cfg(target_env = "gnu")]
 mod arenas;
 mod hanging_disk;

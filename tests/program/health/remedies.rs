@@ -7,7 +7,7 @@ use super::support::dir_of;
 use crate::cli::support::Place;
 
 #[test]
-fn the_first_advice_brings_every_record_of_every_log_back() {
+fn the_second_advice_brings_every_record_of_every_log_back() {
     let place = Place::new();
     place.run("logs create orders").success();
     place.run_with("append --log orders", b"one\ntwo\nthree\n").success();
@@ -19,7 +19,7 @@ fn the_first_advice_brings_every_record_of_every_log_back() {
     flip(&store, position_of(&store, b"two").expect("a record"));
     let [advice, of_repair] = ["verify", "repair"].map(|command| {
         let said = place.run(&format!("{command} --log orders")).stderr;
-        said.lines().next().expect("a note").to_owned()
+        said.lines().nth(1).expect("a second note").to_owned()
     });
     assert_eq!(advice, of_repair);
     let backup =

@@ -75,7 +75,7 @@ async fn three_nodes_repair_one_segment_from_each_other_unless_none_has_a_record
 
     damage_at_once(&servers, &[(0, "second"), (1, "second"), (2, "second")]);
     let said = servers.wait_for_problem(0, "every node has lost offset 0").await;
-    assert!(said.contains("restore the log from there"), "{said}");
+    assert!(said.contains("restore the cluster from there"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

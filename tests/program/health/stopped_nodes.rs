@@ -195,7 +195,10 @@ async fn the_status_names_the_way_out_of_a_segment_that_all_nodes_have_lost() {
 
     let said = servers.wait_for_problem(0, "every node has lost offset 2").await;
     let (restore, rest) = said.split_once("Otherwise `proglog ").expect("a command");
-    assert!(restore.contains("restore the log") && !said.contains("cluster replace"), "{said}");
+    assert!(
+        restore.contains("topics restore orders") && !said.contains("cluster replace"),
+        "{said}"
+    );
     let (command, _) = rest.split_once('`').expect("its end");
     proglog(&Vec::from_iter(command.split(' '))).await.expect("a truncation");
     wait_until_well(&servers).await;

@@ -48,7 +48,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.log }}The log {{ . }} on {{ end }}{{ $labels.instance }} is damaged in {{ $labels.file }}{{ with $labels.offsets }}, at offsets {{ . }}{{ end }}"
-          description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, one more backup and a restore lose nothing that the backup has; `proglog repair` says what else can be done."
+          description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, `proglog info` and `proglog verify` name the cheapest way to get the records back."
       - alert: ProglogSegmentRepaired
         expr: increase(proglog_repaired_segments_total[1d]) > 0
         labels: {severity: warning}

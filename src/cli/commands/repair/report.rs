@@ -10,8 +10,8 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::{counted, is_zero, named, print_json};
 use crate::cli::reporting::place::{Place, Placed};
 use crate::cli::reporting::suggestions::Scope;
-use crate::cli::system::log_dir;
 use crate::cli::system::readable_records::ReadableRecords;
+use crate::cli::system::restore_advice::RestoreAdvice;
 use crate::log::{Finding, LogName, Offset, RepairStep};
 use crate::text::printable::printable;
 
@@ -124,10 +124,7 @@ impl Summary {
                 .note("`proglog verify` says what to do about the damage that can't be repaired");
         }
         let left = || self.logs.iter().flat_map(|repair| &repair.left);
-        // An unfinished copy has to be finished instead.
-        if left().any(|step| step.loses_data() && *step != RepairStep::AcceptIncompleteCopy) {
-            context.note(&log_dir::restore_first(&context.root));
-        }
+        self.advise_restore(context);
         if left().any(|step| !step.loses_data()) {
             let what = if left().any(RepairStep::loses_data) { "what loses nothing" } else { "it" };
             context.note(&format!("`proglog repair --yes` does {what}"));
@@ -150,6 +147,18 @@ impl Summary {
                 names.unwrap_or_default()
             ));
         }
+    }
+
+    /// Says how a backup saves the records that the steps which are left would discard.
+    fn advise_restore(&self, context: &Context) {
+        // An unfinished copy has to be finished instead.
+        let discards =
+            |step: &RepairStep| step.loses_data() && *step != RepairStep::AcceptIncompleteCopy;
+        let mut advice = RestoreAdvice::default();
+        for repair in self.logs.iter().filter(|repair| repair.left.iter().any(discards)) {
+            advice.add(&repair.log, true);
+        }
+        advice.notes(&context.root).iter().for_each(|note| context.note(note));
     }
 
     /// Prints the last line of the text, or the JSON document.

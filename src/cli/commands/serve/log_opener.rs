@@ -142,8 +142,8 @@ impl LocalOpener {
         if let Some(refusal) = log.refusal() {
             // This is an error, so that it is printed even with --quiet.
             tracing::error!(
-                "READ-ONLY: {refusal}; records are served, appends are rejected with 503; stop the server and run \
-                 `proglog repair` to see what can be done"
+                "READ-ONLY: {refusal}; records are served, appends are rejected with 503; `proglog verify` says what \
+                 to do, and works while the server runs"
             );
             for corruption in &log.recovery().damage {
                 tracing::warn!("damaged: {corruption}");

@@ -1,73 +1,134 @@
-//! What can be done about the findings of `verify`.
+//! What can be done about the findings of `verify`, the cheapest way first.
+
+use std::path::Path;
 
 use super::Checked;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::node_advice;
 use crate::cli::system::log_dir;
-use crate::log::{Finding, FindingKind, Verdict};
+use crate::cli::system::restore_advice::RestoreAdvice;
+use crate::log::{FindingKind, Report, Verdict};
 
-/// The notes for one log, whose context is `of_log`. Commands that can cover all logs of the check get the target
-/// `of_checked`, so that many logs share one note.
-pub(super) fn of(checked: &Checked, of_log: &Context, of_checked: &Context) -> Vec<String> {
-    if checked.missing.is_some() {
-        return Vec::new();
-    }
-    let report = &checked.report;
-    let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
-    if has(FindingKind::IncompleteCopy) {
-        return vec![log_dir::finish_copy(&of_log.root)];
-    }
-
-    // `repair` rejects a node's log.
-    let node = log_dir::node_of(&of_log.dir);
-    let is_of_cluster = node.is_some() || has(FindingKind::MemberFile);
-    let note = match report.verdict() {
-        Verdict::Sound if report.findings.is_empty() => return Vec::new(),
-        Verdict::Sound => "move files that aren't the log's out of its directory",
-        Verdict::NeedsRecovery if is_of_cluster => "the node recovers it when it starts",
-        Verdict::NeedsRecovery => "the next append recovers it, and so does `proglog repair --yes`",
-        Verdict::Damaged if is_of_cluster => {
-            let mut notes = Vec::new();
-            if has(FindingKind::CorruptRecord) && !has(FindingKind::MemberFile) {
-                notes.push(
-                    "a running node mends damaged records from its peers, once a read or its scrub has found them; \
-                     replace it only if it doesn't start, or if `proglog cluster status` says so"
-                        .to_owned(),
-                );
-            }
-            notes.push(node_advice::replace(node.unwrap_or(&of_log.dir)));
-            return notes;
-        }
-        Verdict::Damaged => return on_damage(checked, of_log, of_checked),
-    };
-    vec![of_checked.complete(note)]
+/// The notes for all logs of a check.
+#[derive(Default)]
+pub(super) struct Advice {
+    /// The damaged logs of a standalone directory, and those of a node without peers.
+    standalone: RestoreAdvice,
+    of_lone_node: RestoreAdvice,
+    notes: Vec<String>,
+    /// How a node comes to repair its logs, and what to do if it doesn't.
+    node_repair: Vec<String>,
+    last_resort: Option<String>,
+    /// The advice if some damage is beyond a node's repair. It takes the place of those two.
+    node_obstacle: Option<String>,
 }
 
-/// Names the remedies for damage in a standalone log, the exact one first.
-fn on_damage(checked: &Checked, of_log: &Context, of_checked: &Context) -> Vec<String> {
-    let report = &checked.report;
-    let damage = || report.findings.iter().filter(|finding| finding.kind.is_damage());
-    let is_revival = |finding: &Finding| finding.kind == FindingKind::RevivedKeys;
-    let mut notes = Vec::new();
-    if !damage().all(is_revival) {
-        notes.push(log_dir::restore_first(&of_log.root));
-        notes.push(of_checked.complete("`proglog repair` shows what else can be done"));
+impl Advice {
+    /// Adds one log, whose context is `of_log`. Commands that can cover all logs of the check get the target
+    /// `of_checked`, so that many logs share one note.
+    pub(super) fn add(&mut self, checked: &Checked, of_log: &Context, of_checked: &Context) {
+        let report = &checked.report;
+        if has(report, FindingKind::IncompleteCopy) {
+            return self.note(log_dir::finish_copy(&of_log.root));
+        }
+
+        // `repair` rejects a node's log.
+        let node = log_dir::node_of(&of_log.dir);
+        let is_of_cluster = node.is_some() || has(report, FindingKind::MemberFile);
+        if checked.missing.is_some() {
+            // The hint of its failure says the rest.
+            if !is_of_cluster {
+                self.standalone.add(&of_log.log, false);
+            }
+            return;
+        }
+
+        let note = match report.verdict() {
+            Verdict::Sound if report.findings.is_empty() => return,
+            Verdict::Sound => "move files that aren't the log's out of its directory",
+            Verdict::NeedsRecovery if is_of_cluster => "the node recovers it when it starts",
+            Verdict::NeedsRecovery => {
+                "the next append recovers it, and so does `proglog repair --yes`"
+            }
+            Verdict::Damaged if is_of_cluster => {
+                return self.add_of_node(report, node.unwrap_or(&of_log.dir), of_log);
+            }
+            Verdict::Damaged => return self.add_standalone(report, of_log, of_checked),
+        };
+        self.note(of_checked.complete(note));
     }
-    let oldest = report.lowest_offset;
-    if damage()
-        .any(|finding| finding.kind == FindingKind::MissingRecords && finding.offset < oldest)
-    {
-        notes.push(of_log.complete(&format!(
-            "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` accepts that. Until \
-             then, backups keep those records"
-        )));
+
+    /// Prints the notes.
+    pub(super) fn print(self, context: &Context) {
+        let restores =
+            [self.of_lone_node.for_topics(&context.root), self.standalone.notes(&context.root)];
+        let of_node = match self.node_obstacle {
+            Some(advice) => vec![advice],
+            None => Vec::from_iter(self.node_repair.into_iter().chain(self.last_resort)),
+        };
+        let notes = restores.into_iter().flatten().chain(self.notes).chain(of_node);
+        notes.for_each(|note| context.note(&note));
     }
-    if damage().any(is_revival) {
-        notes.push(format!(
-            "restore the whole log {} from a backup, or delete those keys again. The next compaction ends this \
-             finding, but keeps the keys",
-            of_log.log
-        ));
+
+    fn note(&mut self, note: String) {
+        if !self.notes.contains(&note) {
+            self.notes.push(note);
+        }
     }
-    notes
+
+    fn add_of_node(&mut self, report: &Report, node: &Path, of_log: &Context) {
+        use FindingKind::{CorruptRecord, MissingEntry, MissingRecords, MissingStore, Overlap};
+        if node_advice::is_alone(node) {
+            self.of_lone_node.add(&of_log.log, has_only(report, &[CorruptRecord]));
+        }
+        if !has_only(report, &[CorruptRecord, MissingEntry, MissingRecords, MissingStore, Overlap])
+        {
+            self.node_obstacle.get_or_insert_with(|| node_advice::replace(node));
+        } else if self.node_obstacle.is_none() {
+            self.node_obstacle = node_advice::for_obstacle(node);
+        }
+
+        if self.last_resort.is_none() {
+            self.node_repair.push(node_advice::START.to_owned());
+            self.last_resort = Some(node_advice::after_start(node));
+        }
+        if has(report, CorruptRecord) {
+            self.node_repair.push(format!(
+                "the node finds damage inside a segment only with its scrub or a read, so then run `proglog read \
+                 --log={} --server ADDR > /dev/null` with its address",
+                of_log.log
+            ));
+        }
+    }
+
+    fn add_standalone(&mut self, report: &Report, of_log: &Context, of_checked: &Context) {
+        use FindingKind::{CorruptRecord, MissingRecords, RevivedKeys};
+        if !has_only(report, &[RevivedKeys]) {
+            self.standalone.add(&of_log.log, has_only(report, &[CorruptRecord, MissingRecords]));
+            self.note(of_checked.complete("`proglog repair` shows what else can be done"));
+        }
+        let oldest = report.lowest_offset;
+        if report.findings.iter().any(|it| it.kind == MissingRecords && it.offset < oldest) {
+            self.note(of_log.complete(&format!(
+                "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` accepts that. \
+                 Until then, backups keep those records"
+            )));
+        }
+        if has(report, RevivedKeys) {
+            self.note(format!(
+                "restore the whole log {} from a backup, or delete those keys again. The next compaction ends this \
+                 finding, but keeps the keys",
+                of_log.log
+            ));
+        }
+    }
+}
+
+fn has(report: &Report, kind: FindingKind) -> bool {
+    report.findings.iter().any(|finding| finding.kind == kind)
+}
+
+/// Whether all damage is of these kinds.
+fn has_only(report: &Report, kinds: &[FindingKind]) -> bool {
+    report.findings.iter().all(|finding| !finding.kind.is_damage() || kinds.contains(&finding.kind))
 }

@@ -5,9 +5,10 @@ use std::io::Write;
 
 use serde::Serialize;
 
+use super::advice::Advice;
 use super::all::{self, LogExit};
 use super::{
-    Checked, FindingDocument, VerifyArgs, VerifyDocument, advice, json_word, print_findings, word,
+    Checked, FindingDocument, VerifyArgs, VerifyDocument, json_word, print_findings, word,
 };
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -25,15 +26,11 @@ pub(super) fn verify(
     let of_all = context.of_all_logs();
     let of_checked = if args.all { &of_all } else { context };
     let mut reports = BTreeMap::new();
-    let mut notes = Vec::new();
+    let mut advice = Advice::default();
     let exits = all::verify(args.topic.as_ref(), context, |checked, context| {
         let log = &context.log;
         if !context.is_json() {
-            for note in advice::of(&checked, context, of_checked) {
-                if !notes.contains(&note) {
-                    notes.push(note);
-                }
-            }
+            advice.add(&checked, context, of_checked);
             print_findings(&checked, &format!("{log}: "), context, out)?;
             writeln!(out, "{log}: {}", super::sentence(&checked.report))?;
             out.flush()
@@ -46,7 +43,7 @@ pub(super) fn verify(
         }
     })?;
 
-    notes.iter().for_each(|note| of_all.note(note));
+    advice.print(&of_all);
     if !context.is_json() {
         writeln!(out, "{}", sentence(&exits))?;
         out.flush()?;

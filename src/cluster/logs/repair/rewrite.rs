@@ -16,6 +16,7 @@ use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::node::replica::{AppliedLog, RepairError, Replica, SegmentRepair};
 use crate::log::{Frames, Log, LogEntry, LogError, LogId, Offset, PackProgress, PassControl};
 use crate::service::{LogTable, TemporaryBytes, free_bytes_for_pack};
+use crate::text::remedy;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Source {
@@ -206,8 +207,14 @@ impl Rewriter {
     fn loss(&self, repair: &SegmentRepair) -> RepairError {
         let missing = repair.missing();
         let server = self.frontend.state.config.grpc_address.as_deref().unwrap_or("ADDRESS");
+        let restore = if self.log.name.is_default() {
+            "if a backup or a bucket has it, restore the cluster from there".to_owned()
+        } else {
+            remedy::restore_topic(&self.log.name.topic_name(), server)
+        };
         RepairError::Lost {
             offset: missing.start,
+            restore,
             truncation: format!(
                 "proglog --log {} truncate --before {} --server {server}",
                 self.log.name, missing.end

@@ -19,15 +19,16 @@ pub(crate) enum RepairError {
     )]
     NoSource { offset: Offset, causes: String },
 
-    /// Every member has answered that it lacks this offset. `truncation` is the command that removes its segment.
-    /// It goes by the leader's segments, whose bounds may differ from this node's.
+    /// Every member has answered that it lacks this offset. `restore` says how to get it back from a backup.
+    /// `truncation` is the command that removes its segment. It goes by the leader's segments, whose bounds may differ
+    /// from this node's.
     #[error(
-        "every node has lost offset {offset}. If a backup or a bucket has it, restore the log from there (see `proglog \
-         topics restore --help`). Otherwise `{truncation}` gives up that segment and all older records{}. If the nodes \
-         name different truncations, let the node with the lowest offset lead, and run its command",
+        "every node has lost offset {offset}; {restore}. Otherwise `{truncation}` gives up all records below the offset \
+         in that command{}. First compare the nodes' lines: if they name different truncations, let the node with the \
+         lowest offset lead, and run only its command",
         if *is_compacted { COMPACTION_WARNING } else { "" }
     )]
-    Lost { offset: Offset, truncation: String, is_compacted: bool },
+    Lost { offset: Offset, restore: String, truncation: String, is_compacted: bool },
 
     #[error("the source has another record at offset {0}")]
     OtherRecord(Offset),

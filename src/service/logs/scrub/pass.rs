@@ -69,7 +69,7 @@ impl Scrub<'_> {
             };
             conclude(log, checked)?;
             if let Some(lasting) = state.findings().iter().find(|it| it.is_in_same_file(finding)) {
-                state.log(lasting);
+                state.log_again(lasting);
             }
         }
         self.pacer.rate = rate;
