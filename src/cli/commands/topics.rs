@@ -42,7 +42,9 @@ pub(crate) fn run(
             report::print_list(&topics, context, out)?;
         }
         #[cfg(feature = "program")]
-        TopicsCommand::Restore(args) => restore::run(args, context, out)?,
+        TopicsCommand::Restore(args) => {
+            restore::run(args, context, out).map_err(|error| args.name_topics(error))?
+        }
         TopicsCommand::Describe { name, .. } => {
             let topic = target.topic_with_size_limits(name)?;
             let flags = target.server_settings(topic.logs.first().map_or(name, |log| &log.name))?;

@@ -7,6 +7,7 @@ use crate::backup::restore::RestoreError;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::reporting::suggestions::fill_name;
 use crate::log::{CatalogError, LogError};
 use crate::service::{ServiceError, UPGRADE_NEEDED};
 
@@ -21,6 +22,28 @@ const REGISTER_AGAIN: &str = "save the response to `GET /schemas`, stop the prod
 const STOP_PRODUCERS: &str =
     "stop them until the swap is done, or add --accept-loss and restart them right after it";
 const ACCEPT_KEYS: &str = "add --accept-loss to restore the older records, and to accept that deleted keys may return with them";
+
+impl RestoreArgs {
+    /// Puts the topics of this run into the commands that the hint of its failure suggests.
+    pub(in crate::cli::commands::topics) fn name_topics(
+        &self,
+        error: anyhow::Error,
+    ) -> anyhow::Error {
+        let mut failure = match error.downcast::<Failure>() {
+            Ok(failure) => failure,
+            Err(other) => return other,
+        };
+        let restored = self.new_name.as_ref().map_or(&self.topics[..], std::slice::from_ref);
+        let names = Vec::from_iter(restored.iter().map(|topic| topic.as_str())).join(" ");
+        if let Some(hint) = &mut failure.hint {
+            *hint = hint.replace("--cancel NAME`", &format!("--cancel {names}`"));
+            if let [topic] = &self.topics[..] {
+                *hint = fill_name(hint, topic.as_str());
+            }
+        }
+        failure.into()
+    }
+}
 
 impl From<RestoreError> for Failure {
     fn from(error: RestoreError) -> Failure {
@@ -146,7 +169,13 @@ pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
         "no_such_log" => "--from names the DEST of a `backup`".to_owned(),
         "no_such_topic" => format!("`proglog -d {dir} topics list` shows the topics of the backup"),
         "topic_has_hole" => {
-            format!("`proglog -d {dir} logs create NAME~N` adds the missing partition, empty")
+            // The message names the topic, and ends with the number of the partition.
+            let topic = failure.message.split('`').nth(1).unwrap_or("NAME");
+            let log = match failure.message.rsplit(' ').next().unwrap_or("N") {
+                "0" => topic.to_owned(),
+                number => format!("{topic}~{number}"),
+            };
+            format!("`proglog -d {dir} logs create {log}` adds the missing partition, empty")
         }
         "in_use" => {
             "stop the backup or the server that uses it, or wait for the other restore".to_owned()
