@@ -31,7 +31,7 @@ pub(crate) use self::newer::{Newer, NewerTopic};
 pub(crate) use self::options::Options;
 pub(crate) use self::placement::{Placement, is_of};
 pub(crate) use self::plan::{LeftOut, Plan};
-pub(crate) use self::replace::{Replacement, Topic};
+pub(crate) use self::replace::{MissingSchema, Replacement, Topic};
 pub(crate) use self::server::Server;
 pub(crate) use self::transfer::Sent;
 pub(crate) use self::uncopied::Uncopied;

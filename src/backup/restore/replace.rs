@@ -10,11 +10,13 @@
 mod limits;
 mod live;
 mod merging;
+mod missing_schemas;
 mod schemas;
 mod topic;
 
 use std::time::{Duration, Instant};
 
+pub(crate) use self::missing_schemas::MissingSchema;
 pub(crate) use self::topic::Topic;
 use super::directory::SourceDir;
 use super::error::{Rejection, RestoreError};
@@ -140,6 +142,19 @@ impl<'a> Replacement<'a> {
             }
         }
         Ok(())
+    }
+
+    /// The schemas that the backup has, and that the server lacks after this run.
+    pub(crate) fn missing_schemas(&mut self) -> Result<Vec<MissingSchema>, RestoreError> {
+        let mut missing = Vec::new();
+        for topic in &self.topics {
+            missing.extend(missing_schemas::find(&topic.schema_ids));
+        }
+        for topic in self.unchanged.iter_mut().filter(|it| it.damage.is_none()) {
+            topic.schema_ids.read_live(&mut topic.live[0])?;
+            missing.extend(missing_schemas::find(&topic.schema_ids));
+        }
+        Ok(missing)
     }
 
     fn planned(&self) -> Vec<RestoredLog> {

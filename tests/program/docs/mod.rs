@@ -102,7 +102,7 @@ fn flags_that_are_named_exist() {
 }
 
 /// The flags of curl and of Cargo that the manual and the messages name.
-const FLAGS_OF_OTHERS: [&str; 3] = ["data-binary", "locked", "path"];
+const FLAGS_OF_OTHERS: [&str; 4] = ["data-binary", "fail-with-body", "locked", "path"];
 
 /// Returns the names of the flags that stand after `mark` in a text.
 fn flags<'a>(text: &'a str, mark: &'static str) -> impl Iterator<Item = &'a str> {

@@ -2,12 +2,14 @@
 //!
 //! - `api`: every route, and its errors
 //! - `access`: every route with an ACL
+//! - `reviving`: the way back for schemas that were deleted for good
 //! - `spellings`: schemas that other tools have printed again
 //! - `tools`: the requests of health checks, Terraform's provider, Kafbat and AKHQ
 //! - `storage`: the topic `_schemas`, when it is moved in, compacted, restored, damaged or set up wrongly
 
 mod access;
 mod api;
+mod reviving;
 mod spellings;
 mod storage;
 mod tools;

@@ -37,7 +37,7 @@ pub(crate) struct Topic<'a> {
     pub(crate) logs: Vec<Sent>,
     first_live: Vec<Offset>,
     limits: Vec<NewLimits>,
-    schema_ids: SchemaIds,
+    pub(super) schema_ids: SchemaIds,
     server_limit: Option<u64>,
     /// Whether the swap is told where the live logs lack records, so that it lets the other groups stay.
     tells_holes: bool,

@@ -10,6 +10,7 @@ mod hints;
 mod newer;
 mod replacement_report;
 mod report;
+mod schema_imports;
 mod uncopied;
 
 use std::borrow::Borrow;
@@ -198,6 +199,7 @@ impl Command<'_> {
         }
         removed::check(&removed, args.accept_loss)?;
         run.run(&Progress::new(context, args.dry_run)).map_err(failed)?;
+        let missing = run.missing_schemas().map_err(failed)?;
 
         replacement_report::warn(&run);
         let report = Report {
@@ -209,11 +211,17 @@ impl Command<'_> {
             existing_topics: &[],
             state_time: self.bucket.map(|(state, _)| state.time()),
         };
-        replacement_report::print(&report, &run, place, context, out)?;
+        replacement_report::print(&report, &run, &missing, place, context, out)?;
         if !run.topics.is_empty() {
             self.advise_flush();
         }
-        Ok(replacement_report::check_sound(run)?)
+
+        let is_futile = run.topics.is_empty() && !missing.is_empty();
+        replacement_report::check_sound(run)?;
+        if is_futile && !args.accept_loss {
+            return Err(schema_imports::failure(&missing).into());
+        }
+        Ok(())
     }
 
     fn advise_flush(&self) {

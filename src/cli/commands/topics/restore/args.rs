@@ -34,6 +34,8 @@ backup hides, `revived_records` those that come back although its source had rem
 With --replace, `newer_records` are those of the live topic, each topic has `keeps_offsets` and
 `cursors`, too. `unchanged_topics` names those that stay as they are, and `compacted_records` counts
 the backup's records that compaction has removed from each topic, and would remove again.
+`missing_schemas` lists the backup's schemas that were deleted for good, and `import_commands` has
+the shell commands that bring them back.
 From a bucket, `state_time` has the time of the saved state.
 
 Examples:

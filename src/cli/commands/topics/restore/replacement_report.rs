@@ -7,10 +7,12 @@ use serde_json::{Value, json};
 
 use super::groups::{name_groups, warn_of_retention};
 use super::report::{Report, describe_topic, print_settings};
-use crate::backup::restore::{Replacement, Topic};
+use super::schema_imports;
+use crate::backup::restore::{MissingSchema, Replacement, Topic};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
+use crate::decoding::DEFAULT_TOPIC;
 use crate::log::{GroupSummary, LogEntry};
 use crate::text::printable::printable;
 use crate::text::words::{counted, named, offset_range};
@@ -19,6 +21,7 @@ use crate::text::words::{counted, named, offset_range};
 pub(super) fn print(
     report: &Report<'_>,
     run: &Replacement<'_>,
+    missing: &[MissingSchema],
     place: &Place,
     context: &Context,
     out: &mut impl Write,
@@ -27,6 +30,7 @@ pub(super) fn print(
     let mut document =
         report.document(&Vec::from_iter(replaced.iter().map(|it| to_json(it, groups))));
     document["unchanged_topics"] = unchanged.iter().map(|it| it.name.as_str()).collect();
+    schema_imports::add_to(&mut document, missing);
     document["compacted_records"] = json!({});
     for topic in replaced.iter().chain(unchanged).filter(|it| it.n_superseded > 0) {
         document["compacted_records"][topic.name.as_str()] = topic.n_superseded.into();
@@ -46,6 +50,8 @@ pub(super) fn print(
         if damage.is_some() {
             sentences
                 .push(format!("topic {name} stays damaged: the backup lacks its damaged records"));
+        } else if name.as_str() == DEFAULT_TOPIC && !missing.is_empty() {
+            sentences.push(format!("topic {name} stays as it is"));
         } else if *n_superseded == 0 {
             complete.push(name.as_str());
         } else {
@@ -69,7 +75,7 @@ pub(super) fn print(
             print_settings(&topic.logs, context, out)?;
         }
     }
-    Ok(())
+    schema_imports::print(missing, out)
 }
 
 /// Fails if a topic has damage that the backup can't mend.
