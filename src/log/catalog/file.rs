@@ -34,6 +34,8 @@ use crate::log::base::types::{CatalogError, LogError, LogId};
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
 const LOCK_RETRY: Duration = Duration::from_millis(1);
 
+const MISSING: &str = "it is missing";
+
 /// The result of one change: the cursors that it has set.
 pub(crate) type Changed = Result<Vec<Cursor>, LogError>;
 
@@ -45,19 +47,23 @@ pub(crate) struct CatalogFile {
     changing: Mutex<()>,
     /// Held while the file is read, but never while it is written.
     seen: Mutex<Seen>,
-    /// The content of `seen`, for callers that must not block. `None` if the last read has failed.
+    /// The content of `seen`, for callers that must not block. `None` if the file is there, but can't be read.
     cached: ArcSwapOption<Catalog>,
     checkpoint: Mutex<Option<Cached<Arc<Checkpoint>>>>,
     /// Whether the catalog gets no [id](Catalog::cluster_id) if this process creates it.
     pub(in crate::log) omits_id: AtomicBool,
+    /// Whether a server runs on this catalog. It then takes a catalog with another id for the loss of its own.
+    pub(crate) is_served: AtomicBool,
     /// What [`CatalogFile::load`] returns in place of the file, for reading logs that a backup has set aside.
     shown: Option<Arc<Catalog>>,
 }
 
 #[derive(Debug, Default)]
 struct Seen {
-    /// `None` if there is no file, or it can't be read.
+    /// `None` if there has been no file, or it can't be read.
     version: Option<Version>,
+    /// Whether there has been a file. No process removes it, so its absence is damage from then on.
+    has_existed: bool,
     /// Whether this process is writing. It has the folder's lock then, so `version` is the newest durable one.
     is_frozen: bool,
 }
@@ -79,6 +85,7 @@ impl CatalogFile {
             cached: ArcSwapOption::empty(),
             checkpoint: Mutex::default(),
             omits_id: AtomicBool::new(false),
+            is_served: AtomicBool::new(false),
             shown: None,
         }
     }
@@ -117,13 +124,14 @@ impl CatalogFile {
         self.folder.dir.path.join(FileKind::Catalog.name())
     }
 
-    /// The catalog as it was last read or written; `None` if reading it has failed. Never blocks.
+    /// The catalog as it was last read or written; `None` if reading it has failed. It stays if the file is lost,
+    /// so that a server can still deliver the records of which it may have the only copy. Never blocks.
     pub(crate) fn cached(&self) -> Option<Arc<Catalog>> {
         self.cached.load_full()
     }
 
-    /// The catalog as it is now. The file is read only if it has changed. A directory without one has only the default
-    /// log. The catalog of a node is in its checkpoint.
+    /// The catalog as it is now. The file is read only if it has changed. A directory that hasn't had one has only the
+    /// default log. The catalog of a node is in its checkpoint.
     pub(crate) fn load(&self) -> Result<Arc<Catalog>, LogError> {
         if let Some(shown) = &self.shown {
             return Ok(Arc::clone(shown));
@@ -162,37 +170,50 @@ impl CatalogFile {
         if seen.is_frozen {
             return Ok(seen.version.clone());
         }
-        let read = self.read(seen.version.as_ref());
-        match &read {
-            Ok(version) => self.publish(seen, version.clone()),
-            Err(error) => {
-                // After an I/O error the version may still be that of the file.
-                if matches!(error, LogError::Catalog(_)) {
-                    seen.version = None;
-                }
-                self.cached.store(None);
+        let version = self.read(seen).inspect_err(|error| {
+            // After an I/O error the version may still be that of the file.
+            if matches!(error, LogError::Catalog(_)) {
+                seen.version = None;
             }
-        }
-        read
+            self.cached.store(None);
+        })?;
+        self.check_not_lost(seen, version.as_ref())?;
+        self.publish(seen, version.clone());
+        Ok(version)
+    }
+
+    /// Fails if the file is gone, or if another process has begun a new one after the loss of a server's.
+    fn check_not_lost(&self, seen: &Seen, found: Option<&Version>) -> Result<(), LogError> {
+        let id_of = |version: Option<&Version>| version?.catalog.cluster_id;
+        let is_other = id_of(seen.version.as_ref()).zip(id_of(found)).is_some_and(|(a, b)| a != b);
+        let reason = match found {
+            None if seen.has_existed => MISSING,
+            Some(_) if is_other && self.is_served.load(Ordering::Relaxed) => {
+                "it is missing, and another catalog has taken its place"
+            }
+            _ => return Ok(()),
+        };
+        Err(CatalogError::Damaged { path: self.path(), reason }.into())
     }
 
     fn publish(&self, seen: &mut Seen, version: Option<Version>) {
+        seen.has_existed |= version.is_some();
         let catalog = version.as_ref().map(|version| Arc::clone(&version.catalog));
         self.cached.store(Some(catalog.unwrap_or_default()));
         seen.version = version;
     }
 
-    fn read(&self, last: Option<&Version>) -> Result<Option<Version>, LogError> {
+    fn read(&self, seen: &Seen) -> Result<Option<Version>, LogError> {
         let path = self.path();
-        let missing = || CatalogError::Damaged { path: path.clone(), reason: "it is missing" };
+        let missing = || CatalogError::Damaged { path: path.clone(), reason: MISSING };
         let file = match self.open()? {
             Some(file) => file,
-            None if self.folder.list()?.is_empty() => return Ok(None),
+            None if seen.has_existed || self.folder.list()?.is_empty() => return Ok(None),
             // The catalog is written before the first log's directory, so another process may have just created both.
             None => self.open()?.ok_or_else(missing)?,
         };
         let failed = |error| LogError::io("stat", &path, error);
-        match last {
+        match &seen.version {
             Some(last) if last.is_in(&*file).map_err(failed)? => Ok(Some(last.clone())),
             _ => Version::read(file, &path).map(Some),
         }
@@ -231,7 +252,7 @@ impl CatalogFile {
     }
 
     fn apply(&self, changes: &[Change], may_append: bool) -> Result<Vec<Changed>, LogError> {
-        if !self.folder.exists()? {
+        if self.has_no_folder()? {
             // The Go original can't open a directory with this folder, so a rejected change must not create it.
             let (results, _) = apply_all(&mut Catalog::default(), changes);
             if !results.is_empty() && results.iter().all(Result::is_err) {
@@ -299,7 +320,7 @@ impl CatalogFile {
     /// Takes the lock, and reads the catalog.
     pub(in crate::log) fn begin(&self) -> Result<LockedCatalog<'_>, LogError> {
         let changing = self.changing.lock();
-        if !self.folder.exists()? {
+        if self.has_no_folder()? {
             self.folder.create(&self.folder.dir)?;
         }
         let lock = self.lock()?;
@@ -307,6 +328,11 @@ impl CatalogFile {
         let version = self.refresh(&mut seen)?;
         seen.is_frozen = true;
         Ok(LockedCatalog { file: self, version, _lock: lock, _changing: changing })
+    }
+
+    /// Whether the folder has yet to be created. Fails if it was lost together with a catalog.
+    fn has_no_folder(&self) -> Result<bool, LogError> {
+        Ok(!self.folder.exists()? && self.refresh(&mut self.seen.lock())?.is_none())
     }
 
     fn lock(&self) -> Result<DirLock, LogError> {

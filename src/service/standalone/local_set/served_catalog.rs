@@ -33,6 +33,7 @@ enum Request {
 impl ServedCatalog {
     /// Reads the catalog, and starts the thread. A damaged catalog is no error here.
     pub(super) fn start(file: Arc<CatalogFile>, waits: DiskWaits) -> io::Result<ServedCatalog> {
+        file.is_served.store(true, Ordering::Relaxed);
         // A killed server may have left a change that isn't durable. Its retry would seem to change nothing.
         let is_durable = Arc::new(AtomicBool::new(fold(&file)));
         let noted = Arc::clone(&is_durable);
