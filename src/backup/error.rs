@@ -119,6 +119,10 @@ pub(crate) enum BackupError {
     )]
     NoCatalog { log: LogName },
 
+    /// A standalone source has lost the files with these offsets. The `cause` is how reading them has failed.
+    #[error("the source has lost the files with {} of {log}: {cause}", offset_range(offsets))]
+    MissingFiles { log: LogName, offsets: Range<Offset>, cause: Box<BackupError> },
+
     // Each of the following variants adds a circumstance to its `cause`, whose class and code it keeps.
     /// The cause has occurred in this log or topic.
     #[error("{}", describe_in_log(log, cause))]
@@ -127,6 +131,13 @@ pub(crate) enum BackupError {
     /// The source's log has lost its outcomes, so nothing of it was copied.
     #[error("{cause}")]
     LostOutcomes { cause: Box<BackupError> },
+
+    /// A standalone source has lost all segments of a log.
+    #[error("{cause}")]
+    LostLog { cause: Box<BackupError> },
+
+    #[error("{cause}. This run has copied the logs that the server still has in its memory")]
+    LostCatalog { cause: Box<BackupError> },
 
     /// The source doesn't match a copy that an earlier run has set aside in `dir`.
     #[error("{cause}")]
@@ -187,8 +198,11 @@ impl BackupError {
             | BackupError::MissingKeys { .. }
             | BackupError::LeftUnfinished { .. } => (ErrorClass::Damaged, "incomplete_copy"),
             BackupError::NoCatalog { .. } => (ErrorClass::Precondition, "upgrade_needed"),
+            BackupError::MissingFiles { .. } => (ErrorClass::Damaged, "corrupt"),
             BackupError::InLog { cause, .. }
             | BackupError::LostOutcomes { cause }
+            | BackupError::LostLog { cause }
+            | BackupError::LostCatalog { cause }
             | BackupError::InSetAside { cause, .. }
             | BackupError::OutsideOfCut { cause }
             | BackupError::InManyPartitions { cause, .. } => cause.class_and_code(),
@@ -216,6 +230,7 @@ impl BackupError {
             | BackupError::Outpaced { log }
             | BackupError::PassedCursor { log }
             | BackupError::MissingKeys { log, .. }
+            | BackupError::MissingFiles { log, .. }
             | BackupError::LeftUnfinished { log, .. }
             | BackupError::InLog { log, .. } => Some(log),
             #[cfg(feature = "program")]
@@ -229,6 +244,8 @@ impl BackupError {
         match self {
             BackupError::InLog { cause, .. }
             | BackupError::LostOutcomes { cause }
+            | BackupError::LostLog { cause }
+            | BackupError::LostCatalog { cause }
             | BackupError::InSetAside { cause, .. }
             | BackupError::OutsideOfCut { cause }
             | BackupError::InManyPartitions { cause, .. } => Some(cause),

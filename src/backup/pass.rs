@@ -11,8 +11,11 @@ mod check;
 mod copy;
 mod cut;
 mod deletion;
+mod gaps;
 mod history;
+mod missing_files;
 mod notes;
+mod pruning;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -23,10 +26,11 @@ use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
 use super::session::{Options, RECREATED, Session, open_backup};
-use super::source::{self, Bounds, Cut, Source};
+use super::source::{self, Bounds, Cut, Listing, Source};
 use crate::locks::Mutex;
 use crate::log::copies::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset};
+use crate::text::error_class::ErrorClass;
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
 const MAX_ATTEMPTS: usize = 20;
@@ -41,7 +45,7 @@ pub(crate) struct BackupPass<'a> {
     stop: &'a Stop,
     /// The logs whose copies the present pass has created. While one is empty, it may begin later without a gap.
     created: Mutex<BTreeSet<LogId>>,
-    /// The logs of whose lost start this run has warned.
+    /// The logs of whose loss in the source this run has warned.
     warned: Mutex<BTreeSet<LogId>>,
 }
 
@@ -89,6 +93,8 @@ pub(crate) struct Checked {
     set_aside: Option<PathBuf>,
     /// Whether the backup has the outcomes of all transactions that `entry` has decided.
     has_outcomes: bool,
+    /// Whether the source has lost all segments of the log, and `--accept-loss` accepts that.
+    is_lost: bool,
 }
 
 /// How far a copy could be compared with its source.
@@ -102,6 +108,19 @@ enum Compared {
 }
 
 impl Checked {
+    /// A log of which the backup has no copy to continue.
+    const fn new(entry: LogEntry, bounds: Bounds) -> Checked {
+        Checked {
+            entry,
+            bounds,
+            copied: None,
+            compared: Compared::Nothing,
+            set_aside: None,
+            has_outcomes: false,
+            is_lost: false,
+        }
+    }
+
     fn n_missing(&self) -> u64 {
         let Range { start, end } = self.bounds.offsets;
         end.since(self.copied.as_ref().map_or(start, |copied| copied.end.max(start)))
@@ -211,7 +230,7 @@ impl<'a> BackupPass<'a> {
         let only = self.options.only.as_ref();
         // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.
         let cut = self.source.cut(only)?;
-        let listed = source::logs(self.source, only)?;
+        let Listing { logs: listed, lost_catalog } = source::listing(self.source, only)?;
         let (logs, excluded): (Vec<_>, Vec<_>) =
             listed.into_iter().partition(|log| self.options.selects(&log.name));
 
@@ -223,6 +242,10 @@ impl<'a> BackupPass<'a> {
 
         let names = Vec::from_iter(logs.iter().map(|log| log.name.clone()));
         let checked = self.prepare(logs, cut.as_ref(), &catalog, shows_notes, outcome)?;
+        if lost_catalog.is_some() {
+            // Such a server can't say which of the backup's other logs it has deleted.
+            outcome.failures.retain(|failure| !matches!(failure, BackupError::Unlisted { .. }));
+        }
         if let Some(baselines) = cut.as_ref().and_then(|cut| cut.baselines.as_ref()) {
             self.own(self.backup.add_baselines(baselines))?;
         }
@@ -254,10 +277,22 @@ impl<'a> BackupPass<'a> {
 
         self.pack_decided(&finished, is_first, outcome)?;
         deletion::report_passed_cursors(&finished, outcome);
-        if !self.options.is_restore {
-            self.own(self.backup.ensure_id())?;
+        self.ensure_id(outcome)?;
+        self.session().finish_first_copy(&catalog, outcome)?;
+        outcome.may_recover |= lost_catalog.is_some();
+        outcome.failures.extend(lost_catalog);
+        Ok(None)
+    }
+
+    /// Gives a backup its id, unless another run has to finish the default log. No run can copy past damage.
+    fn ensure_id(&self, outcome: &Outcome) -> Result<(), BackupError> {
+        let leaves_default_unfinished = |failure: &BackupError| {
+            failure.log().is_some_and(LogName::is_default) && failure.class() != ErrorClass::Damaged
+        };
+        if self.options.is_restore || outcome.failures.iter().any(leaves_default_unfinished) {
+            return Ok(());
         }
-        self.session().finish_first_copy(&catalog, outcome).map(|()| None)
+        self.own(self.backup.ensure_id())
     }
 
     /// Checks the listed logs and the source, and prunes the backup. Returns the logs that may be copied.
@@ -278,7 +313,9 @@ impl<'a> BackupPass<'a> {
         for log in &logs {
             self.stop.check()?;
             let entry = cut.map_or_else(|| self.source.with_cursors(log), |cut| Ok(cut.entry(log)));
-            let result = entry.and_then(|entry| self.check(&entry, catalog));
+            let result = entry.and_then(|entry| {
+                self.check(&entry, catalog).or_else(|failure| self.admit_lost_log(entry, failure))
+            });
             starts.extend(notes::source_start(&result).map(|start| (log.id, start)));
             checked.extend(self.tolerate(log, result, outcome)?);
         }
@@ -290,7 +327,8 @@ impl<'a> BackupPass<'a> {
         }
         let (replaced, deleted) = find_replaced(catalog, &logs, &checked, deleted);
         // Pruning comes first, since it may have to free a full disk.
-        self.prune_logs(deleted, is_first, outcome)?;
+        let kept = self.note_kept_logs(catalog, &logs, !deleted.is_empty())?;
+        self.prune_logs(deleted, &kept, is_first, outcome)?;
         self.set_aside(replaced, &mut checked, outcome)?;
 
         if !self.options.is_restore {
@@ -416,29 +454,6 @@ impl<'a> BackupPass<'a> {
                 None => {
                     outcome.logs.push(Copied { name: old.name, set_aside, ..Copied::default() })
                 }
-            }
-        }
-        Ok(())
-    }
-
-    /// With `--prune`, deletes the copies of the logs that the source has deleted. Otherwise the first pass prints a
-    /// note about each of them.
-    fn prune_logs(
-        &self,
-        deleted: Vec<LogName>,
-        is_first: bool,
-        outcome: &mut Outcome,
-    ) -> Result<(), BackupError> {
-        // Don't prune after a mismatch. The source may have been restored from an older backup that never had these
-        // logs, and these may be their only copies.
-        let prunes = self.options.prunes && outcome.find_mismatch().is_none();
-        for name in deleted {
-            if prunes {
-                self.own(self.backup.delete(&name))?;
-                outcome.logs.push(Copied { name, ..Copied::default() });
-            } else if is_first {
-                self.observer
-                    .note(&format!("the source no longer has {name}; the backup keeps it"));
             }
         }
         Ok(())

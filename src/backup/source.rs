@@ -10,7 +10,7 @@ use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
     Baselines, CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, LogReader,
-    Offset,
+    MissingFiles, Offset,
 };
 use crate::text::error_class::ErrorClass;
 
@@ -21,6 +21,11 @@ pub(crate) trait Source: Sync {
 
     /// The logs that the caller may see, or those of them that `only` covers.
     fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError>;
+
+    /// If a server has lost the file of its catalog: the logs that the caller may see in the server's memory.
+    fn list_from_memory(&self) -> Option<Vec<LogEntry>> {
+        None
+    }
 
     /// The id of the log that has this name now, or the error `no_such_log`.
     fn id_of(&self, name: &LogName) -> Result<LogId, BackupError>;
@@ -53,6 +58,9 @@ pub(crate) trait Source: Sync {
     fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError> {
         self.frames_as(log, range, FrameForm::Expanded)
     }
+
+    /// The files that a log of a standalone source has lost. A node names none, since its peers have the records.
+    fn missing_files(&self, log: &LogEntry) -> Result<MissingFiles, BackupError>;
 
     /// The saved producer table of a log that has reached `end`. It is empty if there is none.
     fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, BackupError>;
@@ -147,9 +155,29 @@ pub(super) fn logs(
     source: &dyn Source,
     only: Option<&LogName>,
 ) -> Result<Vec<LogEntry>, BackupError> {
+    Ok(listing(source, only)?.logs)
+}
+
+/// The logs of a source.
+pub(super) struct Listing {
+    pub(super) logs: Vec<LogEntry>,
+    /// The failure to report if they come from the memory of a server that has lost its catalog.
+    pub(super) lost_catalog: Option<BackupError>,
+}
+
+/// Like [`logs`], but also tells whether the source has lost its catalog.
+pub(super) fn listing(source: &dyn Source, only: Option<&LogName>) -> Result<Listing, BackupError> {
     source.check_complete()?;
-    let logs = source.list(only)?;
-    if logs.is_empty() { Err(BackupError::NothingPermitted) } else { Ok(logs) }
+    let listing = match source.list(only) {
+        Err(cause) if cause.code() == "catalog_damaged" => {
+            let Some(mut logs) = source.list_from_memory() else { return Err(cause) };
+            logs.retain(|log| only.is_none_or(|only| only.covers(&log.name)));
+            let cause = Box::new(cause);
+            Listing { logs, lost_catalog: Some(BackupError::LostCatalog { cause }) }
+        }
+        logs => Listing { logs: logs?, lost_catalog: None },
+    };
+    if listing.logs.is_empty() { Err(BackupError::NothingPermitted) } else { Ok(listing) }
 }
 
 /// Whether the source has certainly deleted the log. A log that the caller merely has no permission to see doesn't

@@ -1,4 +1,4 @@
-//! Reads one version of a server's catalog, and the outcomes of a log's transactions, for backups.
+//! Reads one version of a server's catalog, and a log's outcomes and missing files, for backups.
 
 use tonic::Response;
 
@@ -8,8 +8,8 @@ use super::{Client, ClientError};
 use crate::log::copies::backup::kept_ids::{KeptId, KeptIds};
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
-    Baselines, CursorStatus, LogEntry, LogId, LogName, LogSettings, Numbers, Offset,
-    TransactionChange, TransactionOutcome,
+    Baselines, CursorStatus, LogEntry, LogId, LogName, LogSettings, LogSummary, MissingFiles,
+    Numbers, Offset, TransactionChange, TransactionOutcome,
 };
 use crate::wire::{extended, v1};
 
@@ -31,7 +31,11 @@ impl Client {
         // A retry begins anew, because the parts have to be of one version.
         let call = |mut connection: Connection| async move {
             let only = only.map(ToString::to_string).unwrap_or_default();
-            let request = extended::GetCatalogRequest { only, with_transactional_ids: true };
+            let request = extended::GetCatalogRequest {
+                only,
+                with_transactional_ids: true,
+                with_summaries: false,
+            };
             let response = connection.logs.get_catalog(request).await;
             let mut stream = response.map_err(Connection::explain)?.into_inner();
 
@@ -67,6 +71,42 @@ impl Client {
         }
         let ids = parse_ids(pages).ok_or_else(|| invalid("transactional id"))?;
         Ok(CatalogVersion { logs, ids: Some(ids), baselines })
+    }
+
+    /// The logs that the caller may consume, without their offsets. Unlike [`Client::list_logs`], this also works if
+    /// the server has lost the file of its catalog.
+    pub(crate) async fn list_logs_from_memory(&self) -> Result<Vec<LogSummary>, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let request =
+                extended::GetCatalogRequest { with_summaries: true, ..Default::default() };
+            let response = connection.logs.get_catalog(request).await;
+            let mut stream = response.map_err(Connection::explain)?.into_inner();
+            let mut logs = Vec::new();
+            while let Some(part) = stream.message().await? {
+                logs.extend(part.summary);
+            }
+            Ok(Response::new(logs))
+        };
+        let logs: Vec<extended::LogSummary> = self.unbound().call_with_retries(call).await?;
+        logs.into_iter().map(|log| self.summary(log)).collect()
+    }
+
+    /// The files that the client's log has lost. A node names none, and neither does a server before version 0.1.8.
+    pub(crate) async fn missing_files(&self) -> Result<MissingFiles, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let (log, log_id) = connection.log_and_id();
+            let request = extended::ReadFramesRequest {
+                log,
+                log_id,
+                only_missing_files: true,
+                ..Default::default()
+            };
+            connection.logs.read_frames(request).await.map_err(Connection::explain)
+        };
+        let response = self.call_with_retries(call).await?;
+        let offsets =
+            response.missing_offsets.chunks_exact(2).map(|it| Offset(it[0])..Offset(it[1]));
+        Ok(MissingFiles { offsets: offsets.collect(), explains_damage: response.lacks_only_files })
     }
 
     /// The outcomes of the client's log, which is `log` of a catalog, and has reported `end` since.

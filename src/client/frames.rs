@@ -74,6 +74,7 @@ impl Client {
                 with_producers,
                 accepts_transactions: true,
                 accepts_batches: form == FrameForm::WholeBatches,
+                only_missing_files: false,
             };
             connection.logs.read_frames(request).await.map_err(Connection::explain)
         };

@@ -187,7 +187,7 @@ impl Client {
         self.unbound().call_with_retries(call).await
     }
 
-    fn summary(&self, log: extended::LogSummary) -> Result<LogSummary, ClientError> {
+    pub(super) fn summary(&self, log: extended::LogSummary) -> Result<LogSummary, ClientError> {
         log.parse().ok_or_else(|| {
             self.error(AttemptFailure::Protocol("a log has no valid name or id".to_owned()))
         })

@@ -6,8 +6,8 @@ use std::ops::Range;
 use super::{BackupPass, Checked, Compared};
 use crate::backup::error::BackupError;
 use crate::backup::{mismatch, source};
+use crate::log::copies::backup::LogCopy;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
-use crate::log::copies::backup::{LogCopy, MAX_GAP_RECORDS};
 use crate::log::{Catalog, Frames, LogEntry, Offset};
 use crate::text::words::offset_range;
 
@@ -30,19 +30,12 @@ impl BackupPass<'_> {
         }
         let bounds = self.source.bounds_to_copy(log, Offset(0))?;
         self.warn_of_lost_start(log, &bounds);
-        Ok(Checked {
-            entry,
-            bounds,
-            copied: None,
-            compared: Compared::Nothing,
-            set_aside: None,
-            has_outcomes: false,
-        })
+        Ok(Checked::new(entry, bounds))
     }
 
     fn check_copy(&self, entry: LogEntry) -> Result<Checked, BackupError> {
         let log = &entry;
-        let copy = self.own(self.backup.open_log(log))?;
+        let copy = self.open_copy(log)?;
         let copied = copy.offsets();
         let (bounds, outcomes) = self.read_source(log, copied.end, copy.has_transactions())?;
         self.warn_of_lost_start(log, &bounds);
@@ -61,7 +54,7 @@ impl BackupPass<'_> {
             return Err(mismatch::undeleted(&log.name, &(lowest..copy.deleted_to())));
         }
         if !self.is_unbegun(log, &copy) {
-            self.check_gap(log, self.end_of_deleted(log, copied.end..lowest)?..lowest)?;
+            self.check_gap(log, self.end_of_deleted(log, copied.end..lowest)?, &bounds)?;
         }
 
         let is_compacted = !log.name.is_default() && copy.whole_at() > Offset(0);
@@ -71,7 +64,17 @@ impl BackupPass<'_> {
         let common = lowest.max(copied.start)..copied.end;
         let compared = self.compare(log, &copy, common, &outcomes)?;
         let has_outcomes = copy.has_outcomes_of(&log.numbers);
-        Ok(Checked { entry, bounds, copied: Some(copied), compared, set_aside: None, has_outcomes })
+        Ok(Checked { copied: Some(copied), compared, has_outcomes, ..Checked::new(entry, bounds) })
+    }
+
+    /// Opens the copy of a log. A first copy has no segment after a crash in [`LogCopy::begin_at`], and begins again.
+    pub(super) fn open_copy(&self, log: &LogEntry) -> Result<LogCopy, BackupError> {
+        self.own(match self.backup.open_log(log) {
+            Err(error) if error.code() == "log_missing" && self.is_first_copy(log) => {
+                self.backup.begin_again(log).and_then(|()| self.backup.open_log(log))
+            }
+            opened => opened,
+        })
     }
 
     /// Says once for each log that the source has lost its oldest segments.
@@ -97,7 +100,7 @@ impl BackupPass<'_> {
         copy: &LogCopy,
         last: Offset,
     ) -> Result<(), BackupError> {
-        if !copy.has_lost(last) {
+        if !copy.has_lost(last) || self.end_of_missing_files(log, last).is_some() {
             return Ok(());
         }
         let frames = self.source.frames(log, last..last.next())?;
@@ -133,21 +136,6 @@ impl BackupPass<'_> {
         restored.retain(|log| !log.name.is_default() && catalog.get(&log.name).is_ok());
         Ok(restored.len() == catalog.logs().filter(|own| !own.name.is_default()).count()
             && restored.iter().any(|log| has_common_record(log).unwrap_or(false)))
-    }
-
-    /// Whether this pass has created the copy, and it has no record yet. It then begins wherever the source does.
-    pub(super) fn is_unbegun(&self, log: &LogEntry, copy: &LogCopy) -> bool {
-        copy.offsets().is_empty() && self.created.lock().contains(&log.id)
-    }
-
-    /// Fails if the source has removed the offsets `lost` before they were copied, unless `--accept-loss` covers them.
-    pub(super) fn check_gap(&self, log: &LogEntry, lost: Range<Offset>) -> Result<(), BackupError> {
-        let is_accepted =
-            || self.options.accepts_loss && lost.end.since(lost.start) <= MAX_GAP_RECORDS;
-        if lost.is_empty() || is_accepted() {
-            return Ok(());
-        }
-        Err(BackupError::Gap { log: log.name.clone(), lost })
     }
 
     /// Compares the backup with the source at two of the `common` offsets: the newest one at which both have a record,

@@ -47,6 +47,10 @@ impl BackupPass<'_> {
         is_first: bool,
         outcome: &mut Outcome,
     ) -> Result<Option<Finished>, BackupError> {
+        if log.is_lost {
+            return self.keep_lost_log(log, outcome);
+        }
+
         // The first pass opens a packed log even if it has no new records. Its copy may still have to be packed, and
         // the copy of a compacted log may lack its producer table.
         let is_packed =
@@ -99,7 +103,8 @@ impl BackupPass<'_> {
             }
         };
 
-        let result = result.and(bounds.damage.map_or(Ok(()), Err));
+        let check_damage = |damage| self.check_damage(&entry, damage);
+        let result = result.and_then(|()| bounds.damage.map_or(Ok(()), check_damage));
         finished.is_complete = result.is_ok();
         self.tolerate(&entry, result, outcome)?;
         self.follow_deletions(&mut finished, copied.as_ref(), &offsets)?;
@@ -147,7 +152,7 @@ impl BackupPass<'_> {
     /// A restored consumer group has no members, so a restore sets the time of its cursors to now, as if the last
     /// member had just left. Otherwise the offsets of an active group that hasn't committed for a long time, because
     /// its topic is quiet, would expire right after the restore.
-    fn copy_cursor(&self, cursor: &Cursor, end: Offset) -> Cursor {
+    pub(super) fn copy_cursor(&self, cursor: &Cursor, end: Offset) -> Cursor {
         let is_renewed = self.options.is_restore && cursor.is_group;
         let updated_us = if is_renewed { now_us() } else { cursor.updated_us };
         Cursor { offset: cursor.offset.min(end), updated_us, ..cursor.clone() }
@@ -155,9 +160,20 @@ impl BackupPass<'_> {
 
     /// Opens the backup's log, and creates it if need be.
     fn open(&self, log: &LogEntry) -> Result<LogCopy, BackupError> {
+        self.create_copy(log, || Ok(self.read_source(log, Offset(0), false)?.0.offsets.start))?;
+        self.own(self.backup.update_codec(log))?;
+        self.own(self.backup.open_log(log))
+    }
+
+    /// Creates the backup's log, unless the backup's catalog lists it.
+    pub(super) fn create_copy(
+        &self,
+        log: &LogEntry,
+        first_offset: impl FnOnce() -> Result<Offset, BackupError>,
+    ) -> Result<(), BackupError> {
         let catalog = self.own(self.backup.catalog())?;
         if catalog.find(&log.name, Some(log.id)).is_err() {
-            let lowest = self.read_source(log, Offset(0), false)?.0.offsets.start;
+            let lowest = first_offset()?;
             // A restore marks its whole directory instead.
             if !self.options.is_restore {
                 self.own(self.backup.mark_unfinished(log))?;
@@ -165,8 +181,7 @@ impl BackupPass<'_> {
             self.own(self.backup.create(log, lowest))?;
             self.created.lock().insert(log.id);
         }
-        self.own(self.backup.update_codec(log))?;
-        self.own(self.backup.open_log(log))
+        Ok(())
     }
 
     /// Copies the records before `end`. The loop handles two things that the source may do meanwhile. Its retention may
@@ -184,15 +199,19 @@ impl BackupPass<'_> {
         let mut race = Race::default();
 
         loop {
-            let next = self.admit_start(log, copy, bounds.offsets.start)?;
+            let next = self.admit_start(log, copy, &bounds)?;
             self.own(self.backup.skip_deleted(&log.name, copy, next))?;
             self.merge_outcomes(log, copy, &outcomes)?;
-            self.own(copy.mark_lost(bounds.offsets.start))?;
+            self.mark_lost(log, copy, bounds.offsets.start)?;
             report.n_lost += copy.offsets().end.since(next);
 
             let limit = end.min(outcomes.max_end);
             let failure = match self.transfer(log, copy, limit, outcomes.next_number, report) {
                 Err(failure) if failure.code() == "offset_out_of_range" => failure,
+                Err(failure) => {
+                    report.n_lost += self.pass_missing_files(log, copy, limit, failure)?;
+                    continue;
+                }
                 Ok(()) if copy.whole_at() > copy.offsets().end => {
                     end = copy.whole_at();
                     (bounds, outcomes) = self.read_source(log, end, true)?;
@@ -208,7 +227,7 @@ impl BackupPass<'_> {
                     }
                     continue;
                 }
-                result => break result?,
+                Ok(()) => break,
             };
 
             (bounds, outcomes) = self.read_source(log, end, copy.has_transactions())?;
@@ -223,29 +242,6 @@ impl BackupPass<'_> {
             self.own(copy.prune(bounds.removed_to))?;
         }
         Ok(())
-    }
-
-    /// Fails unless the copy may continue although the source begins at `start`. Returns the offset from which the
-    /// records below `start` have to be marked as lost.
-    fn admit_start(
-        &self,
-        log: &LogEntry,
-        copy: &mut LogCopy,
-        start: Offset,
-    ) -> Result<Offset, BackupError> {
-        let next = self.end_of_deleted(log, copy.offsets().end..start)?;
-        if next >= start {
-            return Ok(next);
-        }
-        if self.is_unbegun(log, copy) {
-            self.own(copy.begin_at(start))?;
-            return Ok(start);
-        }
-        self.check_gap(log, next..start)?;
-        if log.may_be_compacted() || copy.whole_at() > ONLY_GAPS {
-            self.own(self.backup.note_gap(log.id, next..start))?;
-        }
-        Ok(next)
     }
 
     /// Copies the frames up to `end`, or up to the first one of the transaction `next_number` or a later one. A second

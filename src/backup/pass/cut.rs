@@ -43,7 +43,11 @@ impl BackupPass<'_> {
         }
         let outcomes = self.source.outcomes(log, bounds.offsets.end).map_err(of_outcomes)?;
         // Records whose aborts the source has dropped count as removed, even if it still has some of them.
-        bounds.offsets.start = bounds.offsets.start.max(outcomes.complete_from());
+        let start = bounds.offsets.start.max(outcomes.complete_from());
+        if bounds.removed_to == bounds.offsets.start {
+            bounds.removed_to = start;
+        }
+        bounds.offsets.start = start;
         Ok((bounds, outcomes))
     }
 

@@ -114,9 +114,15 @@ impl BackupPass<'_> {
         range: Range<Offset>,
     ) -> Result<Option<Frames>, BackupError> {
         self.stop.check()?;
+        let start = range.start;
         match self.source.frames(log, range) {
             Err(failure) if failure.class() == ErrorClass::Damaged => Ok(None),
             Err(failure) if failure.is_removed_record() => Ok(None),
+            Err(failure)
+                if failure.code() == "io" && self.end_of_missing_files(log, start).is_some() =>
+            {
+                Ok(None)
+            }
             read => read.map(Some),
         }
     }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use crate::backup::{BackupError, Bounds, Cut, Observer, Source, SourceError};
 use crate::log::copies::backup::outcomes::SourceOutcomes;
-use crate::log::{CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, Offset};
+use crate::log::{
+    CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, MissingFiles, Offset,
+};
 use crate::text::error_class::ErrorClass;
 
 /// An undamaged directory without evicted records. Each call sees it as it is at that moment.
@@ -80,6 +82,10 @@ impl Source for Directory<'_> {
     ) -> Result<Frames, BackupError> {
         (self.before_read)(log);
         self.reader.read(log).and_then(|log| log.frames_as(range, form)).map_err(of_source)
+    }
+
+    fn missing_files(&self, log: &LogEntry) -> Result<MissingFiles, BackupError> {
+        self.reader.read(log).map(|log| log.missing_files()).map_err(of_source)
     }
 
     fn saved_producers(&self, log: &LogEntry, _: Offset) -> Result<Vec<u8>, BackupError> {

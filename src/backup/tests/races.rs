@@ -47,7 +47,7 @@ fn unfinished_logs(disk: &MemoryDisk) -> Vec<String> {
 }
 
 #[test]
-fn a_new_copy_begins_where_its_source_does_until_it_has_a_record() {
+fn a_first_copy_that_retention_overtakes_begins_later_or_passes_the_gap() {
     for truncated_at in [0, 1] {
         let source = TestSource::new();
         ["x", "y", "z"].into_iter().for_each(|value| source.append("a", 0, value));
@@ -57,13 +57,9 @@ fn a_new_copy_begins_where_its_source_does_until_it_has_a_record() {
             }
         };
         let (disk, failures) = back_up(&source, "a", &truncate);
-        let codes = Vec::from_iter(failures.iter().map(BackupError::code));
-        if truncated_at == 0 {
-            assert!(codes.is_empty(), "{codes:?}");
-            assert_eq!(content(&disk), "a: z, cursor 0");
-        } else {
-            assert_eq!(codes, ["backup_gap"]);
-        }
+        assert!(failures.is_empty(), "{failures:?}");
+        assert!(unfinished_logs(&disk).is_empty());
+        assert_eq!(content(&disk), ["a: z, cursor 0", "a: x z, cursor 0"][truncated_at as usize]);
     }
 }
 

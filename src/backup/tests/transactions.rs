@@ -111,9 +111,7 @@ fn a_second_attempt_that_ends_at_any_call_never_claims_the_offsets_that_it_has_s
         assert!(result.is_ok() || was_interrupted, "{result:?}");
         let disk = disk.after(end, &mut Random::new(1));
         if let Err(error) = pass(source.path(), &disk) {
-            let is_reported = ["backup_gap", "log_missing"].contains(&error.code());
-            assert!(was_interrupted && is_reported, "{n_calls} calls: {error}");
-            continue;
+            panic!("STUCK after {n_calls} calls: {error}");
         }
 
         let reader = CatalogReader::open_on(Arc::new(disk), Path::new(BACKUP)).unwrap();

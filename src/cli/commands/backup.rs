@@ -78,7 +78,8 @@ pub(crate) struct BackupArgs {
 
     /// Remove the records and the logs that the source has removed
     ///
-    /// This flag also compacts the copy of a compacted log. The source can't be a node's directory.
+    /// This flag also compacts the copy of a compacted log. The source can't be a node's directory. A log is removed
+    /// only if the source still has another named log that it had at the same time.
     #[arg(long)]
     prune: bool,
 
@@ -86,8 +87,8 @@ pub(crate) struct BackupArgs {
     #[arg(long)]
     compress: bool,
 
-    /// If the source has removed records before they were copied, mark them as lost and continue. Also continue if its
-    /// ACL hides a log that DEST has
+    /// If the source has removed records before they were copied, or a standalone source has lost their files, mark
+    /// them as lost and continue. Also continue if its ACL hides a log that DEST has
     #[arg(long)]
     accept_loss: bool,
 

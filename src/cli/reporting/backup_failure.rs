@@ -68,7 +68,12 @@ fn with_fields(failure: Failure, error: &BackupError) -> Failure {
         BackupError::LostOutcomes { cause } => {
             with_fields(failure, cause).field("lost_outcomes", true)
         }
+        BackupError::MissingFiles { offsets, cause, .. } => {
+            with_offsets(with_fields(failure, cause), offsets)
+        }
         BackupError::InLog { cause, .. }
+        | BackupError::LostLog { cause }
+        | BackupError::LostCatalog { cause }
         | BackupError::InSetAside { cause, .. }
         | BackupError::OutsideOfCut { cause }
         | BackupError::InManyPartitions { cause, .. } => with_fields(failure, cause),
@@ -125,6 +130,17 @@ fn hint(error: &BackupError) -> Option<String> {
              `proglog -d {} repair --yes --accept-loss`",
             quoted(backup.as_os_str())
         ),
+        BackupError::MissingFiles { .. } => {
+            "put the files back, or add --accept-loss to mark these records as lost, and copy those after them".into()
+        }
+        BackupError::LostLog { cause } => {
+            format!("{}. With --accept-loss, the backup goes on without the records that it lacks", hint(cause)?)
+        }
+        BackupError::LostCatalog { .. } => {
+            "put the catalog back before the server stops. Otherwise `proglog restore` this backup into an empty \
+             directory, although the run reports this damage"
+                .into()
+        }
         BackupError::InSetAside { dir, .. } => format!(
             "an earlier run set this copy of the log aside. To copy the whole log again, move {} out of the backup",
             quoted(dir.as_os_str())

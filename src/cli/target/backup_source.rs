@@ -10,7 +10,9 @@ use crate::backup::{BackupError, Bounds, Cut, Source};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
-use crate::log::{CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, Offset};
+use crate::log::{
+    CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, MissingFiles, Offset,
+};
 
 impl Target {
     /// A directory as `reader` shows it. As a source, it begins the `undeleted` logs at the given offsets.
@@ -45,6 +47,13 @@ impl Source for Target {
             log.deleted_to = Offset(0);
         }
         Ok(logs)
+    }
+
+    #[cfg(feature = "program")]
+    fn list_from_memory(&self) -> Option<Vec<LogEntry>> {
+        let Target::Server(server) = self else { return None };
+        let logs = server.call(server.client.list_logs_from_memory()).ok()?;
+        Some(logs.iter().map(super::logs::entry_of).collect())
     }
 
     fn id_of(&self, name: &LogName) -> Result<LogId, BackupError> {
@@ -147,6 +156,19 @@ impl Source for Target {
             frames.purged_to = Offset(0);
         }
         Ok(frames)
+    }
+
+    fn missing_files(&self, log: &LogEntry) -> Result<MissingFiles, BackupError> {
+        match self {
+            Target::Directory(dir) => {
+                if dir.catalog().and_then(CatalogReader::check_standalone).is_err() {
+                    return Ok(MissingFiles::default());
+                }
+                Ok(dir.reader(log).map_err(of_directory)?.missing_files())
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => Ok(server.call(server.of(log).missing_files())?),
+        }
     }
 
     #[cfg_attr(

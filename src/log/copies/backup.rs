@@ -18,6 +18,7 @@ pub(crate) mod kafka_copy;
 pub(crate) mod kafka_record;
 pub(crate) mod kafka_source;
 pub(crate) mod kept_ids;
+mod kept_logs;
 mod log_copy;
 pub(crate) mod outcomes;
 pub(crate) mod set_aside;

@@ -188,7 +188,7 @@ impl LogSet {
         Ok(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
     }
 
-    fn create_directory(
+    pub(in crate::log) fn create_directory(
         &self,
         (name, id): (&LogName, LogId),
         initial_offset: Offset,

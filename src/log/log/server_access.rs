@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::log::base::types::LogError;
 use crate::log::log::{CommittedLog, Log};
+use crate::log::single::reading::missing_files::MissingFiles;
 use crate::log::single::reading::segment_size::SegmentSize;
 
 impl Log {
@@ -15,6 +16,11 @@ impl Log {
     /// What each segment counts towards a size limit.
     pub(crate) fn segment_sizes(&self) -> Vec<SegmentSize> {
         SegmentSize::of_all(&self.view)
+    }
+
+    /// The files that are gone, and that the log doesn't have open either.
+    pub(crate) fn missing_files(&self) -> MissingFiles {
+        MissingFiles::of(&self.view, &self.recovery)
     }
 
     /// Rolls at the latest at this size, until the log is closed. It is for a log that was opened before its server's

@@ -13,7 +13,7 @@ use super::status::status;
 use super::target;
 use crate::log::copies::backup::kept_ids::KeptId;
 use crate::log::{
-    Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogName, Offset,
+    Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogName, LogSummary, Offset,
     TransactionOutcome,
 };
 use crate::server::admission::{Action, Caller};
@@ -37,8 +37,8 @@ pub(super) async fn catalog(
     let only =
         (!only.is_empty()).then(|| target::log_name(&service.admission, only)).transpose()?;
     let logs = service.logs.set().map_err(|error| status(&error))?;
-    let cut = logs.cut(LogEntry::needs_stable_offset).await;
-    let (stable, catalog) = cut.map_err(|error| status(&error))?;
+    let (stable, catalog) = logs.cut_for_client().await.map_err(|error| status(&error))?;
+    let with_summaries = request.get_ref().with_summaries;
     let wants_ids = request.get_ref().with_transactional_ids;
     let ids = wants_ids.then(|| id_parts(Arc::clone(&catalog), target::caller(&request)));
     let is_wanted = move |name: &LogName| {
@@ -51,7 +51,8 @@ pub(super) async fn catalog(
         last = Some(log.name.clone());
         Some(log)
     });
-    let parts = logs.flat_map(move |log| parts(stable.of(&log), log, baselines.as_ref()));
+    let parts =
+        logs.flat_map(move |log| parts(stable.of(&log), log, baselines.as_ref(), with_summaries));
     Ok(Box::pin(stream::iter(parts.chain(ids.into_iter().flatten()).map(Ok))))
 }
 
@@ -60,6 +61,7 @@ fn parts(
     stable: Offset,
     log: LogEntry,
     baselines: Option<&Baselines>,
+    with_summary: bool,
 ) -> impl Iterator<Item = extended::CatalogPart> + use<> {
     let numbers = &log.numbers;
     let mut first = Some(extended::CatalogPart {
@@ -74,6 +76,7 @@ fn parts(
         cursors: Vec::new(),
         transactional_ids: None,
         baselines: baselines.map(|all| all.of_one(log.id).encode().into()),
+        summary: with_summary.then(|| LogSummary::of(&log, &[], None).into()),
     });
     let mut after = String::new();
     iter::from_fn(move || {
@@ -141,6 +144,9 @@ pub(super) async fn frames(
 ) -> Result<extended::ReadFramesResponse, Status> {
     let message = request.get_ref();
     let (name, log) = consumed(service, &request, (&message.log, &message.log_id)).await?;
+    if message.only_missing_files {
+        return missing_files(&log).await;
+    }
 
     let read = || async {
         let range = Offset(message.offset)..Offset(message.end_offset);
@@ -168,6 +174,17 @@ pub(super) async fn frames(
         has_batches: frames.has_batches,
         counted_bytes: frames.count,
         segment_offset: frames.segment.map(|base| base.0),
+        ..Default::default()
+    })
+}
+
+async fn missing_files(log: &LogHandle) -> Result<extended::ReadFramesResponse, Status> {
+    let missing = log.missing_files().await.map_err(|error| status(&error))?;
+    let bounds = missing.offsets.iter().flat_map(|offsets| [offsets.start.0, offsets.end.0]);
+    Ok(extended::ReadFramesResponse {
+        missing_offsets: bounds.collect(),
+        lacks_only_files: missing.explains_damage,
+        ..Default::default()
     })
 }
 

@@ -14,11 +14,33 @@ impl Logs {
         &self,
         is_wanted: fn(&LogEntry) -> bool,
     ) -> Result<(StableOffsets, Arc<Catalog>), ServiceError> {
+        Ok((self.stable_offsets(is_wanted).await?, self.backend.read_barrier().await?))
+    }
+
+    /// Like [`Logs::cut`] for a client's backup. If a standalone server has lost the file of its catalog, this returns
+    /// the one in its memory. The server may then have the only copy of records, too.
+    pub(crate) async fn cut_for_client(
+        &self,
+    ) -> Result<(StableOffsets, Arc<Catalog>), ServiceError> {
+        let stable = self.stable_offsets(LogEntry::needs_stable_offset).await?;
+        let catalog = match self.backend.read_barrier().await {
+            Err(error) if error.code() == "catalog_damaged" && !self.backend.is_replicated() => {
+                self.backend.cached_catalog().ok_or(error)?
+            }
+            catalog => catalog?,
+        };
+        Ok((stable, catalog))
+    }
+
+    async fn stable_offsets(
+        &self,
+        is_wanted: fn(&LogEntry) -> bool,
+    ) -> Result<StableOffsets, ServiceError> {
         let stable = self.with_table(move |table| {
             let catalog = table.catalog()?;
             let logs = catalog.logs().filter(|log| is_wanted(log));
             Ok(StableOffsets::read(logs, |log| Some(table.log(log).ok()?.stable_offset())))
         });
-        Ok((stable.await?, self.backend.read_barrier().await?))
+        stable.await
     }
 }

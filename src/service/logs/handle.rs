@@ -11,7 +11,7 @@ use super::bucket::evicted::Attempt;
 use super::cold_reads;
 use super::reads::LocalCopy;
 use crate::bucket::Access;
-use crate::log::{FrameForm, Frames, LogError, LogId, PackStatus, Scan, TimeRules};
+use crate::log::{FrameForm, Frames, LogError, LogId, MissingFiles, PackStatus, Scan, TimeRules};
 use crate::service::{
     Append, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
     Offset, PendingAppend, Producer, Receipt, Record, ScanLimits, ServiceError,
@@ -141,6 +141,14 @@ impl LogHandle {
         }
     }
 
+    /// See [`LocalCopy::missing_files`].
+    pub(crate) async fn missing_files(&self) -> Result<MissingFiles, ServiceError> {
+        match &self.copy {
+            Some(copy) => copy.missing_files().await,
+            None => Ok(MissingFiles::default()),
+        }
+    }
+
     /// See [`LocalCopy::first_lost`].
     pub(crate) fn first_lost(&self) -> Option<Offset> {
         self.copy.as_ref()?.first_lost()
@@ -224,6 +232,8 @@ trait AnyCopy: Send + Sync {
 
     fn first_lost(&self) -> Option<Offset>;
 
+    fn missing_files(&self) -> BoxFuture<'_, Result<MissingFiles, ServiceError>>;
+
     fn pack_status(&self) -> BoxFuture<'_, Result<PackStatus, ServiceError>>;
 
     fn with_cold_scan(
@@ -276,6 +286,10 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn first_lost(&self) -> Option<Offset> {
         LocalCopy::first_lost(self)
+    }
+
+    fn missing_files(&self) -> BoxFuture<'_, Result<MissingFiles, ServiceError>> {
+        Box::pin(LocalCopy::missing_files(self))
     }
 
     fn pack_status(&self) -> BoxFuture<'_, Result<PackStatus, ServiceError>> {

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::bucket::evicted::Evicted;
-use crate::log::{CommittedLog, FrameForm, Frames, LogError, Offset};
+use crate::log::{CommittedLog, FrameForm, Frames, LogError, MissingFiles, Offset};
 use crate::service::{Append, Chunk, Meter, PendingAppend, ScanLimits, ServiceError};
 
 /// The copy of a log that a server reads. The defaults are those of a standalone server.
@@ -28,6 +28,11 @@ pub(crate) trait LocalCopy: Sync {
     /// The first of the offsets that a standalone log has lost before its oldest segment.
     fn first_lost(&self) -> Option<Offset> {
         None
+    }
+
+    /// The files that a standalone log has lost. A node names none, since its peers have the records.
+    fn missing_files(&self) -> impl Future<Output = Result<MissingFiles, ServiceError>> + Send {
+        async { Ok(MissingFiles::default()) }
     }
 
     /// Reads the records that clients may see, on a thread that may block.

@@ -20,7 +20,9 @@ use self::pool::Job;
 use self::slot::Slot;
 use self::storage::Storage;
 use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
-use crate::log::{CommittedLog, FrameForm, Frames, Log, LogError, Offset, max_segment_bytes};
+use crate::log::{
+    CommittedLog, FrameForm, Frames, Log, LogError, MissingFiles, Offset, max_segment_bytes,
+};
 use crate::service::Evicted;
 use crate::service::logs::reads::{self, LocalCopy};
 use crate::service::logs::stats::figures;
@@ -170,6 +172,10 @@ impl LocalCopy for LocalLog {
 
     fn first_lost(&self) -> Option<Offset> {
         ServedLog::lost_start(&self.slot).map(|lost| lost.start)
+    }
+
+    async fn missing_files(&self) -> Result<MissingFiles, ServiceError> {
+        self.with_log(|log| Ok(log.missing_files())).await
     }
 
     async fn with_records<T: Send + 'static>(

@@ -317,6 +317,7 @@ fn a_gap_is_rejected_unless_its_loss_is_accepted() {
 fn what_the_source_has_removed_stays_unless_it_is_pruned() {
     from_both(|source| {
         source.run("logs create old");
+        source.run("logs create staying");
         source.append("@default", 0..7);
         source.back_up("").success();
         source.run("truncate --before 3");

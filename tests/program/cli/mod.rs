@@ -32,7 +32,7 @@
 //! - `decoding_files`: the choices among the files of `--schema`, and what those files may have
 //! - `pack` and `pack_kills`: packing by the command and by a server, and kills amid it
 //! - `imported_times`: the times that records name themselves
-//! - `backup`: copies of a directory and of a server
+//! - `backup` and `backup_losses`: copies of a directory and of a server, also after its files were removed
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
@@ -45,6 +45,7 @@
 //! `support` gives each test a directory, `http` sends requests.
 
 mod backup;
+mod backup_losses;
 mod backup_packs;
 mod catalog;
 mod cluster;

@@ -3,6 +3,7 @@
 use std::ops::{ControlFlow, Range};
 
 use crate::log::base::format::frame::{self, Stamp};
+use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::{NewRecord, TYPE_LOST};
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::types::{LogError, Offset};
@@ -146,7 +147,7 @@ impl LogCopy {
     }
 
     /// Lets a copy without records begin at a later offset. A crash or a failed write may leave it without a segment.
-    /// The next run then fails for a named log, and begins the default log again.
+    /// The next run then begins it again.
     pub(crate) fn begin_at(&mut self, start: Offset) -> Result<(), LogError> {
         assert!(self.offsets().is_empty(), "a copy with records keeps its start");
         self.log().reset_to(start)
@@ -167,6 +168,22 @@ impl LogCopy {
             self.append(&frames)?;
         }
         Ok(())
+    }
+
+    /// Like [`LogCopy::mark_lost`] for a compacted log, with one lost block in a pack of its own. Such a gap may span
+    /// billions of offsets, and a plain segment would make the copy look stale to the packs that follow.
+    pub(crate) fn mark_compacted_lost(&mut self, end: Offset) -> Result<(), LogError> {
+        self.receiver.end_pack()?;
+        let next = self.receiver.next();
+        if next < end {
+            self.append(&Frames {
+                next,
+                lost_to: end,
+                compacted_to: ONLY_GAPS,
+                ..Frames::default()
+            })?;
+        }
+        self.receiver.end_pack()
     }
 
     /// Removes the segments that lie wholly below `offset`.

@@ -20,7 +20,7 @@ const MAX_BYTES: u64 = 64 << 20;
 /// What the source of one log has removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SourceStart {
-    /// The source's log start offset.
+    /// The source's log start offset, or the end of the last gap if that is higher.
     pub(crate) offset: Offset,
     /// In a compacted log: where the last gap in the copy begins, or else 0. The missing records may have deleted keys
     /// that the copy has below this offset.
@@ -38,26 +38,44 @@ fn parse_line(line: &str) -> Option<(LogId, SourceStart)> {
 }
 
 fn load(folder: &LogsFolder) -> Result<SourceStarts, LogError> {
+    Ok(read_notes(folder, FILE)?.lines().filter_map(parse_line).collect())
+}
+
+/// Reads a text file in the folder `logs/`. A missing one counts as empty.
+pub(super) fn read_notes(folder: &LogsFolder, name: &str) -> Result<String, LogError> {
     if !folder.exists()? {
-        return Ok(SourceStarts::new());
+        return Ok(String::new());
     }
-    let path = folder.dir.path.join(FILE);
+    let path = folder.dir.path.join(name);
     let file = match folder.dir.open_file(&path, Access::Read) {
-        Err(error) if error.is_not_found() => return Ok(SourceStarts::new()),
+        Err(error) if error.is_not_found() => return Ok(String::new()),
         opened => opened?,
     };
     let failed = |error| LogError::io("read", &path, error);
     let mut bytes = vec![0; file.len().map_err(failed)?.min(MAX_BYTES) as usize];
     fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
-    Ok(String::from_utf8_lossy(&bytes).lines().filter_map(parse_line).collect())
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// Replaces a text file in the folder `logs/`, atomically and durably.
+pub(super) fn write_notes(
+    folder: &LogsFolder,
+    name: &str,
+    lines: impl Iterator<Item = String>,
+) -> Result<(), LogError> {
+    let text = String::from_iter(lines);
+    let path = folder.dir.path.join(name);
+    folder.dir.replace_file(&path, |file| fs::write_full(&**file, text.as_bytes(), 0)).map(drop)
 }
 
 impl BackupDir {
-    /// Notes the start offsets of the source's logs. An offset of 0 removes the note of its log.
+    /// Notes the start offsets of the source's logs. An offset of 0 removes the note of a log without a gap.
     pub(crate) fn note_source_starts(&self, starts: &[(LogId, Offset)]) -> Result<(), LogError> {
         self.change_source_starts(|noted| {
             for (id, offset) in starts {
-                noted.entry(*id).or_default().offset = *offset;
+                let start = noted.entry(*id).or_default();
+                // The gap of a missing file lies beyond the source's start, and has to stay noted.
+                start.offset = if start.gap_start > *offset { start.offset } else { *offset };
             }
         })
     }
@@ -84,9 +102,7 @@ impl BackupDir {
         let kept = BTreeSet::from_iter(folder.list()?.into_iter().map(|(id, _)| id));
         new.retain(|id, _| *id == LogId::default() || kept.contains(id));
         let lines = new.iter().map(|(id, it)| format!("{id} {} {}\n", it.offset, it.gap_start));
-        let text = String::from_iter(lines);
-        let path = folder.dir.path.join(FILE);
-        folder.dir.replace_file(&path, |file| fs::write_full(&**file, text.as_bytes(), 0)).map(drop)
+        write_notes(folder, FILE, lines)
     }
 }
 

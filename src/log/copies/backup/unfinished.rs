@@ -5,10 +5,11 @@
 //! counts as complete.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 
 use super::BackupDir;
 use crate::log::base::system::dir::BACKUP_ID_FILE;
-use crate::log::base::types::LogError;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::handles::catalog_reader::CatalogReader;
 
@@ -34,6 +35,21 @@ impl BackupDir {
 
     pub(crate) fn is_unfinished(&self, log: &LogEntry) -> bool {
         self.logs.catalog().is_unfinished(log)
+    }
+
+    /// Whether no run has finished the copy of a log. The default log has no mark of its own, and a later run may mark
+    /// the whole backup again. But the backup gets its id only once a run has finished that log.
+    pub(crate) fn is_first_copy(&self, log: &LogEntry) -> bool {
+        let root = self.default.dir();
+        let id_file = || root.fs.is_dir(&root.path.join(BACKUP_ID_FILE));
+        self.is_unfinished(log)
+            || root.is_marked_incomplete()
+                && id_file().is_err_and(|error| error.kind() == ErrorKind::NotFound)
+    }
+
+    /// Gives an empty segment to a first copy that a crash has left without any.
+    pub(crate) fn begin_again(&self, log: &LogEntry) -> Result<(), LogError> {
+        self.logs.create_directory((&log.name, log.id), Offset(0))
     }
 
     pub(crate) fn unfinished_topics(&self) -> Result<Vec<String>, LogError> {

@@ -15,6 +15,7 @@ use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::opening::examine::{self, OtherWriter, live_extent};
 use crate::log::single::opening::recover;
 use crate::log::single::opening::segment_state::{CleanSegment, SegmentReport};
+use crate::log::single::reading::missing_files::MissingFiles;
 
 /// How many times a directory is examined if it keeps changing meanwhile.
 const REFRESH_ATTEMPTS: u32 = 5;
@@ -32,6 +33,11 @@ impl LogReader {
         self.refresh_segments(&mut last)?;
         self.refresh_outcomes(last.state.has_outcomes)?;
         Ok(offsets() != before)
+    }
+
+    /// The files that are gone, among the segments of the last refresh.
+    pub(crate) fn missing_files(&self) -> MissingFiles {
+        MissingFiles::of(&self.view, &self.recovery())
     }
 
     fn refresh_segments(&self, last: &mut LastRefresh) -> Result<(), LogError> {
@@ -225,7 +231,9 @@ impl LogReader {
         has_writer: bool,
         clean: &[CleanSegment],
     ) -> Result<Vec<SegmentReport>, LogError> {
-        let segments = self.dir.list_for_reader(has_writer)?.segments;
+        // A segment without an index counts, although its writer is probably removing it. If somebody else has removed
+        // the index, the log would otherwise seem to be truncated.
+        let segments = self.dir.list()?.segments;
         let newest = segments.last().map(|files| files.base);
         let mut examined: Vec<SegmentReport> = Vec::new();
         let mut n_listed = 0;

@@ -78,11 +78,13 @@ impl Ends {
     }
 }
 
-/// The first readable record from `offset` on; `None` if there is none or if a damaged one comes
+/// The first readable record from `offset` on; `None` if there is none, or if a damaged one or a missing file comes
 /// first.
 fn end_at(view: &Arc<View>, offset: Offset) -> Result<Option<RecordSummary>, LogError> {
-    if let Some(summary) = view.summary(offset)? {
-        return Ok(Some(summary));
+    match view.summary(offset) {
+        Ok(None) => {}
+        Err(error) if error.is_not_found() => return Ok(None),
+        summary => return summary,
     }
     match Scan::new(view, offset)?.next_record() {
         Some(Ok(record)) => {
@@ -90,6 +92,7 @@ fn end_at(view: &Arc<View>, offset: Offset) -> Result<Option<RecordSummary>, Log
             Ok(Some(RecordSummary { timestamp_us, has_checksum: record.checksum.is_some() }))
         }
         None | Some(Err(LogError::Corrupt(_))) => Ok(None),
+        Some(Err(error)) if error.is_not_found() => Ok(None),
         Some(Err(error)) => Err(error),
     }
 }

@@ -249,6 +249,8 @@ pub(in crate::log) fn tag_before(view: &View, offset: Offset) -> Result<Option<u
             | LogError::Corrupt(_)
             | LogError::Compacted { .. },
         ) => Ok(None),
+        // A missing file must not keep the records after it from being copied.
+        Err(error) if error.is_not_found() => Ok(None),
         tag => tag,
     }
 }

@@ -124,7 +124,13 @@ impl SlotOwner for Directory {
     fn open(&self, slot: &Slot) -> Result<Log, LogError> {
         let catalog = self.catalog()?;
         let entry = catalog.find_stored(&slot.name, Some(slot.id))?;
-        self.logs.open_entry(entry, self.config_of(&entry.settings, &slot.meter))
+        match self.logs.open_entry(entry, self.config_of(&entry.settings, &slot.meter)) {
+            // A damaged log fails to open only if it has no store at all.
+            Err(LogError::Damaged { dir, .. }) => {
+                Err(CatalogError::LogMissing { name: entry.name.to_string(), dir }.into())
+            }
+            opened => opened,
+        }
     }
 
     fn peek(&self, slot: &Slot) -> Result<LogReader, LogError> {
