@@ -1,6 +1,14 @@
 //! The ways to get damaged records back from a backup, in the words that all reports of damage use.
 
-use crate::log::{LogName, LogReader};
+use crate::log::{LogName, LogReader, Offset};
+
+/// Says why a truncation at a time leaves a log's lost start to be reported.
+pub(crate) fn warn_of_lost_start(log: &LogName, first_lost: Offset) {
+    tracing::warn!(
+        "log {log} has lost its oldest records, from offset {first_lost} on. They may be newer than that time, so this \
+         truncation doesn't accept their loss"
+    );
+}
 
 /// Whether `topics restore --replace` can work with this log. A server rejects that if it finds the damage already when
 /// it opens the log, as with a lost end.

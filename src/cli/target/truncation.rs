@@ -15,6 +15,7 @@ use crate::log::{
     counted_for_hold, held_before,
 };
 use crate::text::offset_spec::OffsetSpec;
+use crate::text::remedy::warn_of_lost_start;
 use crate::text::time_point::TimePoint;
 
 /// The value of `--before`.
@@ -106,11 +107,7 @@ impl Target {
         if has_older {
             return Ok(before);
         }
-        tracing::warn!(
-            "log {} has lost its oldest records, from offset {first_lost} on. They may be newer than that time, so \
-             this truncation doesn't accept their loss",
-            log.name
-        );
+        warn_of_lost_start(&log.name, first_lost);
         Ok(first_lost)
     }
 

@@ -12,7 +12,7 @@ use crate::log::single::reading::frames::{FrameForm, Frames};
 use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
-use crate::log::single::reading::time_search::stable_offset_at_time;
+use crate::log::single::reading::time_search::{end_of_span, stable_offset_at_time};
 use crate::log::single::reading::view::{SegmentInfo, View};
 
 /// A view of a log's committed records. They are never rolled back, whereas a consensus layer may still truncate the
@@ -158,6 +158,11 @@ impl CommittedLog {
     /// A failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
         stable_offset_at_time(&self.view, timestamp_us)
+    }
+
+    /// Whether the records on the disk begin with damage at `offset`. An aborted record counts as intact.
+    pub(crate) fn is_damaged_at(&self, offset: Offset) -> Result<bool, LogError> {
+        Ok(end_of_span(&self.view, offset)? > offset)
     }
 
     /// Blocks until the record at `offset` is committed and below the stable offset, and returns `true`. Returns

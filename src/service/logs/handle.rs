@@ -149,6 +149,16 @@ impl LogHandle {
         }
     }
 
+    /// Whether this server's disk has the record at `offset`, and it is intact.
+    pub(super) async fn is_intact_at(&self, offset: Offset) -> Result<bool, ServiceError> {
+        match &self.copy {
+            Some(copy) if offset >= self.first_readable() => {
+                Ok(!copy.is_damaged_at(offset).await?)
+            }
+            _ => Ok(false),
+        }
+    }
+
     /// See [`LocalCopy::first_lost`].
     pub(crate) fn first_lost(&self) -> Option<Offset> {
         self.copy.as_ref()?.first_lost()
@@ -232,6 +242,8 @@ trait AnyCopy: Send + Sync {
 
     fn first_lost(&self) -> Option<Offset>;
 
+    fn is_damaged_at(&self, offset: Offset) -> BoxFuture<'_, Result<bool, ServiceError>>;
+
     fn missing_files(&self) -> BoxFuture<'_, Result<MissingFiles, ServiceError>>;
 
     fn pack_status(&self) -> BoxFuture<'_, Result<PackStatus, ServiceError>>;
@@ -286,6 +298,10 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn first_lost(&self) -> Option<Offset> {
         LocalCopy::first_lost(self)
+    }
+
+    fn is_damaged_at(&self, offset: Offset) -> BoxFuture<'_, Result<bool, ServiceError>> {
+        Box::pin(self.with_records(move |log| log.is_damaged_at(offset)))
     }
 
     fn missing_files(&self) -> BoxFuture<'_, Result<MissingFiles, ServiceError>> {

@@ -3,7 +3,9 @@
 //! The times of damaged and lost records are unknown. They lie between those of their readable neighbours.
 
 use super::handle::LogHandle;
+use crate::log::LogName;
 use crate::service::{Offset, ScanLimits, ServiceError};
+use crate::text::remedy::warn_of_lost_start;
 
 /// The size of a chunk that a node takes from a peer, while it looks for a time among its own damaged records.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -16,6 +18,10 @@ pub(crate) async fn end_of_span(
     time_us: u64,
 ) -> Result<Offset, ServiceError> {
     let end = log.info().next;
+    if found >= end || log.is_intact_at(found).await? {
+        return Ok(found);
+    }
+
     let mut limits =
         ScanLimits { end: Some(end), max_records: 1, max_bytes: CHUNK_BYTES, skips_corrupt: true };
     let mut at = found;
@@ -46,6 +52,7 @@ pub(crate) async fn end_at_time(log: &LogHandle, time_us: u64) -> Result<Offset,
 /// loss, only if a record after the lost ones is older than the time.
 pub(crate) async fn truncation_point(
     log: &LogHandle,
+    name: &LogName,
     time_us: u64,
 ) -> Result<Offset, ServiceError> {
     let before = log.offset_at_time(time_us).await?;
@@ -63,6 +70,9 @@ pub(crate) async fn truncation_point(
             break;
         }
         at = chunk.next;
+    }
+    if first_lost < before {
+        warn_of_lost_start(name, first_lost);
     }
     Ok(before.min(first_lost))
 }

@@ -76,7 +76,10 @@ fn succeeds(server: &Serving, line: &str, body: &str) -> bool {
     write!(stream, "{line} HTTP/1.1\r\n{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len())
         .expect("sent");
     let mut response = String::new();
-    stream.read_to_string(&mut response).is_ok() && response.starts_with("HTTP/1.1 200")
+    let has_ended = stream.read_to_string(&mut response).is_ok();
+    let is_cut =
+        response.contains("transfer-encoding: chunked") && !response.ends_with("0\r\n\r\n");
+    has_ended && !is_cut && response.starts_with("HTTP/1.1 200")
 }
 
 #[test]
@@ -108,6 +111,9 @@ fn a_read_fails_if_it_may_lack_a_record_whose_loss_nobody_has_accepted() {
             for read in reads.iter().chain(&remote) {
                 let said = place.run(&format!("read {read}"));
                 assert_eq!(said.exit, Some(exit), "{read}: {}", said.stderr);
+                let is_outside = |number| !(from..to).contains(&(number * 10));
+                let is_printed = |number| said.stdout.contains(&format!("record {number}"));
+                assert!(!(0..8).any(|number| is_outside(number) && is_printed(number)), "{read}");
             }
             for kind in ["logs", "topics"] {
                 let line = format!("GET /v1/{kind}/{topic}/records?offset={span}");

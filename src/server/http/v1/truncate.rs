@@ -142,7 +142,7 @@ async fn truncate_partition(
 ) -> Result<PartitionTruncated, ServiceError> {
     let log = context.app.logs.get(&entry.name, Some(entry.id)).await?;
     let before = match time_us {
-        Some(time_us) => truncation_point(&log, time_us).await?,
+        Some(time_us) => truncation_point(&log, &entry.name, time_us).await?,
         None => log.latest_info().await?.next,
     };
     let lowest =
