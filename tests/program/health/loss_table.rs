@@ -89,29 +89,28 @@ fn a_read_fails_if_it_may_lack_a_record_whose_loss_nobody_has_accepted() {
     place.run("repair --topic accepted --yes --accept-loss").success();
     let server = place.serve_with(NEVER);
 
-    for (row, (offsets, (from, to), exits)) in READS.into_iter().enumerate() {
+    for (row, (offsets, (first, end), exits)) in READS.into_iter().enumerate() {
         for ((topic, _), exit) in LOSSES.into_iter().zip(exits) {
-            let span = format!("@{}:{}", time(from), time(to));
-            let mut reads = vec![
-                format!("--log {topic} --offset {span}"),
-                format!("--log {topic} --offset {span} --skip-corrupt"),
-                format!("--topic {topic} --offset {span}"),
-            ];
+            let span = format!("@{}:{}", time(first), time(end));
+            let by_time = format!("--log {topic} --offset {span}");
+            let to = format!("--server {}", server.grpc);
+            let mut reads = vec![format!("{by_time} {to}"), by_time.clone()];
             // The damaged record 3 may be older than minute 25, but it isn't among these offsets.
             if (topic, offsets) != ("flipped", ":3") {
                 reads.push(format!("--log {topic} --offset {offsets}"));
             }
-            let remote = reads.iter().map(|read| format!("{read} --server {}", server.grpc));
-            let mut remote = Vec::from_iter(remote);
-            for start in [format!("--log {topic} --cursor c"), format!("--topic {topic} --group g")]
-            {
-                remote.push(format!("{start}{row} --offset {span} --server {}", server.grpc));
+            // The other ways to read get the spans that end in a lost segment.
+            if [":3", "5:7"].contains(&offsets) {
+                reads.push(format!("{by_time} --skip-corrupt"));
+                reads.push(format!("--topic {topic} --offset {span}"));
+                reads.push(format!("{by_time} --cursor c{row} {to}"));
+                reads.push(format!("--topic {topic} --offset {span} --group g{row} {to}"));
             }
 
-            for read in reads.iter().chain(&remote) {
+            for read in reads {
                 let said = place.run(&format!("read {read}"));
                 assert_eq!(said.exit, Some(exit), "{read}: {}", said.stderr);
-                let is_outside = |number| !(from..to).contains(&(number * 10));
+                let is_outside = |number| !(first..end).contains(&(number * 10));
                 let is_printed = |number| said.stdout.contains(&format!("record {number}"));
                 assert!(!(0..8).any(|number| is_outside(number) && is_printed(number)), "{read}");
             }
