@@ -16,11 +16,13 @@ use tokio::time::sleep;
 use self::confirmation::confirm_all;
 use self::rewrite::repair_segment;
 use super::frontend::Frontend;
+use crate::cluster::requests::peer_copy;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::node::replica::RepairError;
 use crate::log::{LogError, LogId, Offset};
 use crate::service::check_again;
 use crate::service::vitals::{Finding, ScrubState};
+use crate::wire::peers::FramesRequest;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
@@ -86,7 +88,34 @@ async fn repair_and_check(
         fetched_bytes,
         "repaired a damaged segment; check this node's disk, which may be failing"
     );
+    let is_other = |it: &Finding| it.log_id == finding.log_id && !it.is_in_same_file(finding);
+    if !scrub.findings().iter().any(is_other) {
+        restore_producers(frontend, finding).await;
+    }
     check(frontend, scrub, finding).await
+}
+
+/// Gets back what a repaired log's producer table has lost with its file, or couldn't read from the damaged records.
+/// This node would otherwise store a retry again once it leads.
+async fn restore_producers(frontend: &Frontend, finding: &Finding) {
+    let id = LogId(finding.log_id);
+    for peer in peer_copy::peers(&frontend.member) {
+        let request = FramesRequest { log: id.0, with_producers: true, ..FramesRequest::default() };
+        let Ok(response) = peer_copy::fetch_frames(&frontend.member, peer, request).await else {
+            continue;
+        };
+        if frontend.wait_for_read_index().await.is_err() {
+            continue;
+        }
+        let replica = Arc::clone(frontend.member.consensus.replica());
+        let adopt = move || {
+            replica.log(id).map_or(Ok(()), |log| replica.adopt_producers(&log, &response.producers))
+        };
+        if let Ok(Err(error)) = spawn_blocking(adopt).await {
+            let log = finding.log.as_str();
+            tracing::warn!(log, %error, "a retry of a repaired record may not be recognized");
+        }
+    }
 }
 
 async fn check(

@@ -62,6 +62,29 @@ async fn a_removed_directory_is_repaired_whether_the_node_is_stopped_or_runs() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
+async fn a_repaired_node_recognizes_a_retry_although_it_had_lost_the_producer_table() {
+    let mut servers = with_orders().await;
+    let dir = add_other_log(&servers).await;
+    assert!(servers.end(HURT, Signal::TERM));
+    fs::remove_dir_all(&dir).expect("removed");
+
+    // Without repairs, the node is sure to scan for producers while it lacks their records.
+    servers.flags[HURT].push("--no-repair".to_owned());
+    start(&mut servers, HURT).await;
+    append(&servers, HURT, 6).await;
+    until("a table is saved", async || dir.join("producers").exists().then_some(())).await;
+    assert!(servers.end(HURT, Signal::TERM));
+    servers.flags[HURT].pop();
+    start(&mut servers, HURT).await;
+    wait_until_repaired(&servers, HURT).await;
+
+    until("the repaired node leads", async || servers.run(0, "cluster lead c").await.ok()).await;
+    let retried = append(&servers, HURT, 3).await;
+    assert!(retried.contains(r#""duplicate":true"#), "TWICE: {retried}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_whose_volume_may_be_missing_starts_only_after_the_mkdir_that_it_names() {
     let mut servers = with_orders().await;
     let dir = add_other_log(&servers).await;

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::budget::{ProducerBudget, TableCell};
 use super::file::SavedTable;
 use super::loaded::{Closed, LoadedTable};
-use super::scan;
 use super::table::ProducerTable;
+use super::{scan, transfer};
 use crate::locks::Mutex;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::Access;
@@ -273,6 +273,21 @@ impl LogProducers {
             self.rebuild_beside(log, |table, end| (end, table.horizon(), table.batches()))?;
         batches.sort_unstable_by_key(|batch| batch.first_offset);
         SavedTable { end, tag: tag_before(log.view(), end)?, horizon, batches }.encode()
+    }
+
+    /// Takes the table that a peer has exported, if that reaches further back, or as far while no file has this one. A
+    /// start has to keep the records that it covers, and no save may overlap this call.
+    pub(in crate::log) fn adopt(&self, log: &Log, exported: &[u8]) -> Result<(), LogError> {
+        let Some(of_peer) = SavedTable::decode(exported) else { return Ok(()) };
+        let horizon = self.rebuild_beside(log, |table, _| table.horizon())?;
+        let has_file = SavedTable::read(log.dir())?.is_some();
+        if horizon < of_peer.horizon || horizon == of_peer.horizon && has_file {
+            return Ok(());
+        }
+        let _rebuilding = self.rebuilding.lock();
+        transfer::import(log, exported)?;
+        self.forget();
+        Ok(())
     }
 
     /// The offset up to which the saved table covers the log.

@@ -41,6 +41,19 @@ impl Replica {
         }
     }
 
+    /// Takes a peer's table of a repaired log, if that knows more. This node has applied all that the peer had.
+    pub(crate) fn adopt_producers(
+        &self,
+        log: &Arc<AppliedLog>,
+        exported: &[u8],
+    ) -> Result<(), LogError> {
+        // The scan comes first, so that no checkpoint waits for it.
+        self.scan_producers(log)?;
+        self.checkpoint()?;
+        let _checkpointing = self.checkpointing.lock();
+        self.with_log(log, |open| log.producers.adopt(open, exported))
+    }
+
     /// Shrinks the tables to their memory budget, and returns the logs whose tables need [`Replica::scan_producers`].
     pub(crate) fn logs_to_scan(&self) -> Vec<Arc<AppliedLog>> {
         self.producer_budget.shrink();
