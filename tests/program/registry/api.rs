@@ -151,11 +151,12 @@ fn a_one_of_evolves_if_its_types_have_a_constant_tag_with_a_default() {
         }
         json!({"schemaType": "JSON", "schema": schema.to_string()})
     };
-    let tags: [(&dyn Fn(&str) -> Value, bool); 6] = [
+    let tags: [(&dyn Fn(&str) -> Value, bool); 7] = [
         (&|name| json!({"const": name, "default": name}), true),
         (&|name| json!({"enum": [name], "default": name}), true),
         (&|name| json!({"$ref": format!("#/$defs/{name}-tag"), "default": name}), true),
         (&|name| json!({"const": name}), false),
+        (&|name| json!({"const": name, "default": null}), false),
         (&|name| json!({"enum": [name, name.to_uppercase()], "default": name}), false),
         (&|_| json!({"const": "same", "default": "same"}), false),
     ];
@@ -167,6 +168,18 @@ fn a_one_of_evolves_if_its_types_have_a_constant_tag_with_a_default() {
         assert_eq!(test("sent paid+coupon"), is_told_apart, "{}", tag("paid"));
         assert!(!is_told_apart || !test("paid returned"), "{}", tag("paid"));
     }
+
+    // By default, pydantic's objects are open. A new type is safe only for new readers.
+    let open = |types| {
+        let schema = events(tags[0].0, types)["schema"].as_str().unwrap().to_owned();
+        let schema = schema.replace(r#""additionalProperties":false"#, r#""required":["note"]"#);
+        json!({"schemaType": "JSON", "schema": schema})
+    };
+    client.register("open", &open("paid sent"));
+    client.register("open", &open("paid sent returned"));
+    client.put("PUT /config/open", &json!({"compatibility": "FORWARD"}));
+    client.rejects("POST /subjects/open/versions", &open("paid sent returned lost"), 409);
+    client.register("open", &open("paid returned"));
 
     let many = Vec::from_iter((0..=200).map(|number| format!("type{number}")));
     for n_types in [200, 201] {

@@ -23,7 +23,8 @@ const TAG_LEVELS: usize = 2;
 /// A failed attempt costs the making of its error.
 const ATTEMPT_STEPS: usize = 100;
 
-/// A look into a node costs as much as reading this many bytes.
+/// A look into a node costs as much as reading this many bytes. It is fixed, so that no verdict depends on the size of a
+/// struct.
 const NODE_BYTES: usize = 72;
 
 #[derive(Clone, PartialEq, Eq, Hash)]

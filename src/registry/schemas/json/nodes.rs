@@ -21,7 +21,7 @@ pub(super) struct Node {
     pub(super) kinds: Kinds,
     /// The other constraints, spelled as in draft 2020-12.
     pub(super) keywords: Vec<Keyword>,
-    /// The sorted names of the properties that have only one value, and a default. Generators don't make such a tag
+    /// The sorted names of the properties that allow only their default. Generators don't make such a tag
     /// `required`, but their records always have it.
     pub(super) tags: Box<[Value]>,
     pub(super) parent: Option<NodeId>,

@@ -3,7 +3,7 @@
 //! A document that names no draft may use the keywords of all. Patterns aren't compiled, since each client has its own
 //! dialect.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
@@ -41,7 +41,7 @@ pub(super) struct Parser {
     anchors: HashMap<(usize, String), NodeId>,
     /// The nodes whose `$ref` has no target yet, with their resources.
     unresolved: Vec<(NodeId, usize)>,
-    with_default: HashSet<NodeId>,
+    defaults: HashMap<NodeId, Value>,
 }
 
 impl Parser {
@@ -68,15 +68,15 @@ impl Parser {
         Ok(self.nodes)
     }
 
-    /// Whether the schema of a property allows only one value, and has a default.
+    /// Whether the schema of a property allows only one value, and has it as its default.
     fn is_tag(&self, id: NodeId) -> bool {
         let next = |id: &NodeId| {
             ["$ref", "allOf"].iter().find_map(|name| self.nodes[*id].schemas(name).first().copied())
         };
         let chain = || std::iter::successors(Some(id), next).take(MAX_TAG_NODES);
-        let is_constant =
-            |id: NodeId| ["const", "enum"].iter().any(|name| self.nodes[id].names(name).len() == 1);
-        chain().any(|id| self.with_default.contains(&id)) && chain().any(is_constant)
+        let Some(default) = chain().find_map(|id| self.defaults.get(&id)) else { return false };
+        let mut lists = chain().flat_map(|id| ["const", "enum"].map(|it| self.nodes[id].names(it)));
+        lists.any(|values| values == std::slice::from_ref(default))
     }
 
     fn invalid(&self, id: NodeId, cause: String) -> SchemaError {
@@ -115,8 +115,8 @@ impl Parser {
         };
         self.by_address.insert(Arc::as_ptr(object), id);
         let resource = self.identify(id, schema, outer)?;
-        if object.contains_key("default") {
-            self.with_default.insert(id);
+        if let Some(default) = object.get("default") {
+            self.defaults.insert(id, default.clone());
         }
 
         // Definitions constrain nothing by themselves, but they have to be valid, and may have URIs.
