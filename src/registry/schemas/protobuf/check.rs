@@ -9,7 +9,6 @@ use std::fmt::{self, Display};
 
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 
-use super::maps::entries;
 use super::names::{descriptor_type, type_name};
 use crate::decoding::protobuf::{Field, Kind, MessageId, ProtoSchema};
 use crate::registry::schemas::verdict::{Incompatibility, Steps};
@@ -17,7 +16,13 @@ use crate::registry::schemas::verdict::{Incompatibility, Steps};
 type Result<T = ()> = std::result::Result<T, Incompatibility>;
 
 /// Checks each message of the writer's own file, and the imported ones that those use.
-pub(super) fn check_reads(reader: &ProtoSchema, writer: &ProtoSchema, steps: &mut Steps) -> Result {
+pub(super) fn check_reads(
+    reader: &ProtoSchema,
+    our_entries: &HashSet<MessageId>,
+    writer: &ProtoSchema,
+    their_entries: &HashSet<MessageId>,
+    steps: &mut Steps,
+) -> Result {
     let [ours, theirs] = [reader, writer].map(|schema| &schema.files[schema.root()].package);
     if ours != theirs {
         let reason = format!("the reader has the package `{ours}`, and the writer `{theirs}`");
@@ -27,8 +32,8 @@ pub(super) fn check_reads(reader: &ProtoSchema, writer: &ProtoSchema, steps: &mu
     let mut check = Check {
         reader,
         writer,
-        our_entries: entries(reader),
-        their_entries: entries(writer),
+        our_entries,
+        their_entries,
         steps,
         seen: HashSet::new(),
         waiting: VecDeque::new(),
@@ -36,7 +41,7 @@ pub(super) fn check_reads(reader: &ProtoSchema, writer: &ProtoSchema, steps: &mu
     let file = writer.root();
     for (index, message) in writer.files[file].messages.iter().enumerate() {
         // The entry of a map is named after its field, so it is matched by that field's number.
-        if !check.their_entries.contains(&MessageId { file, index }) {
+        if !their_entries.contains(&MessageId { file, index }) {
             let name = &message.full_name;
             let lacking = || Incompatibility::conflict(name, "the reader lacks this message");
             let reading = check.find_in_reader(name)?.ok_or_else(lacking)?;
@@ -54,8 +59,8 @@ struct Check<'a> {
     reader: &'a ProtoSchema,
     writer: &'a ProtoSchema,
     /// The entries of the reader's maps, and of the writer's.
-    our_entries: HashSet<MessageId>,
-    their_entries: HashSet<MessageId>,
+    our_entries: &'a HashSet<MessageId>,
+    their_entries: &'a HashSet<MessageId>,
     steps: &'a mut Steps,
     /// Pairs of the reader's and the writer's messages. Messages can contain each other, so each pair is checked once.
     seen: HashSet<(MessageId, MessageId)>,

@@ -19,7 +19,7 @@ mod skipped;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use base64::Engine;
@@ -30,7 +30,7 @@ use self::names::FILE_NAME;
 use self::outline::{outline, outline_with};
 use super::text::Text;
 use super::verdict::{Incompatibility, SchemaError, Steps};
-use crate::decoding::protobuf::{ProtoFile, ProtoSchema, parse_descriptor};
+use crate::decoding::protobuf::{MessageId, ProtoFile, ProtoSchema, parse_descriptor};
 
 /// The most memory for the full names of all referenced types.
 const MAX_NAME_BYTES: usize = 16 << 20;
@@ -42,6 +42,8 @@ type Imports<'a> = HashMap<&'a str, Arc<ProtoFile>>;
 pub(crate) struct ProtobufSchema {
     /// The schema's own file, followed by those that it imports.
     linked: ProtoSchema,
+    /// The entries of its maps, also those that are spelled out.
+    entries: HashSet<MessageId>,
     /// The text that was sent, or the printed descriptor.
     text: String,
     /// The descriptor, if that was sent.
@@ -81,7 +83,7 @@ impl ProtobufSchema {
         skipped::check_skipped(&text)?;
         let linked = link(&file, imports)?;
         resolve::resolve(&mut file, &linked)?;
-        Ok(ProtobufSchema { linked, text, descriptor: None })
+        Ok(ProtobufSchema { entries: maps::entries(&linked), linked, text, descriptor: None })
     }
 
     pub(super) fn form(&self) -> Vec<u8> {
@@ -96,7 +98,7 @@ impl ProtobufSchema {
         writer: &Self,
         steps: &mut Steps,
     ) -> Result<(), Incompatibility> {
-        check::check_reads(&self.linked, &writer.linked, steps)
+        check::check_reads(&self.linked, &self.entries, &writer.linked, &writer.entries, steps)
     }
 
     /// Whether a valid schema is a descriptor. No text that declares something has only the characters of base64.
@@ -112,8 +114,7 @@ impl ProtobufSchema {
 
     /// Like [`ProtobufSchema::messages_form`], but a map may be spelled out.
     pub(super) fn lookup_form(&self) -> Vec<u8> {
-        let entries = maps::entries(&self.linked);
-        outline_with(&self.linked, |id| entries.contains(&id)).into_bytes()
+        outline_with(&self.linked, |id| self.entries.contains(&id)).into_bytes()
     }
 
     /// A text as it was sent, or a descriptor as a text without custom options.
