@@ -63,6 +63,7 @@ fn a_lookup_tells_apart_what_avro_libraries_keep() {
         "type": ["null", "int"], "default": null | "type": ["null", "int"]
         "type": "long", "default": 9007199254740993 | "type": "long", "default": 9007199254740992
         "type": "string", "default": "1.0" | "type": "string", "default": "1"
+        "type": ["double", "string"], "default": "1.5" | "type": ["double", "string"], "default": 1.5
         "type": "int", "doc": "years" | "type": "int"
         "type": "int", "aliases": ["b"] | "type": "int"
         "type": "int", "order": "descending" | "type": "int"

@@ -1,4 +1,7 @@
 //! Replays the requests that tools send, as their source code makes them, and checks the fields that they then read.
+//!
+//! The sources were those of Confluent's Terraform provider in August 2026, of Kafbat in July 2026, and of AKHQ in
+//! February 2025.
 
 use serde_json::{Value, json};
 

@@ -81,6 +81,8 @@ def with_other_meaning(schema: Schema, choices: Random) -> Schema:
         part["scale"] = part.get("scale", 0) + 1
     elif kind == "field" and "default" in part and choices.random() < 0.5:
         del part["default"]
+    elif kind == "field" and type(part.get("default")) in (int, float):
+        part["default"] = -part["default"]
     else:
         name, values = choices.choice(list((MEANING.get(kind, {}) | CUSTOM).items()))
         others = [it for it in values if name not in part or part[name] != it]

@@ -35,7 +35,7 @@ pub(super) fn form(types: &[Type], objects: &Objects, root: TypeId) -> String {
             Type::Record { fields, .. } => {
                 let mut parts = Vec::new();
                 for (field, written) in fields.iter().zip(written["fields"].items()) {
-                    let mut part = field_attributes(written, first_kind(types, field.type_id));
+                    let mut part = field_attributes(written, types, field.type_id);
                     part.insert("type".into(), found.number(field.type_id));
                     parts.push(Value::Object(part.into()));
                 }
@@ -90,8 +90,8 @@ fn type_attributes(of: &Type, written: &Object) -> Object {
     kept
 }
 
-/// The attributes of a field, without its type. `kind` is the kind of type that its default has.
-fn field_attributes(written: &Value, kind: &str) -> Object {
+/// The attributes of a field, without its type.
+fn field_attributes(written: &Value, types: &[Type], id: TypeId) -> Object {
     let Value::Object(written) = written else { return Object::new() };
     let mut kept = attributes(written, |key| key != "type");
     if let Some(Value::String(order)) = kept.get("order") {
@@ -101,12 +101,13 @@ fn field_attributes(written: &Value, kind: &str) -> Object {
         };
     }
 
-    // Java turns a default such as "1.5" into a number.
+    // Java turns a default such as "1.5" into a number, except in a union, where it may be a string.
     let default = match written.get("default") {
         Some(Value::Number(number)) => number.to_string().parse::<f64>().ok(),
-        other => other.and_then(Value::as_str).and_then(|text| text.parse().ok()),
+        Some(Value::String(text)) if !matches!(types[id], Type::Union(_)) => text.parse().ok(),
+        _ => None,
     };
-    let default = match kind {
+    let default = match first_kind(types, id) {
         "float" => default.map(|it| f64::from(it as f32)),
         "double" => default,
         _ => None,
