@@ -83,6 +83,7 @@ fn leads_into_the_log(spec: OffsetSpec) {
         stable_offset: end,
         append_offset: end,
         offsets_at: &offsets_at,
+        end_of_span: None,
     };
     if let Ok(range) = resolve(spec, &log) {
         assert!((10..=20).contains(&range.from.0), "{spec:?} starts outside of the log");

@@ -110,8 +110,8 @@ fn a_read_fails_if_it_may_lack_a_record_whose_loss_nobody_has_accepted() {
             for read in reads {
                 let said = place.run(&format!("read {read}"));
                 assert_eq!(said.exit, Some(exit), "{read}: {}", said.stderr);
-                let is_outside = |number| !(first..end).contains(&(number * 10));
-                let is_printed = |number| said.stdout.contains(&format!("record {number}"));
+                let is_outside = |number: u32| !(first..end).contains(&(number * 10));
+                let is_printed = |number: u32| said.stdout.contains(&format!("record {number}"));
                 assert!(!(0..8).any(|number| is_outside(number) && is_printed(number)), "{read}");
             }
             for kind in ["logs", "topics"] {
