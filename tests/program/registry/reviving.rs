@@ -38,6 +38,7 @@ fn follow(servers: &Servers, printed: &Output) {
 }
 
 #[test]
+#[ignore = "needs curl; the job registry runs it"]
 fn deleted_subjects_come_back_as_they_were() {
     for has_backup_run_since in [false, true] {
         let servers = start();
@@ -79,6 +80,7 @@ fn deleted_subjects_come_back_as_they_were() {
 }
 
 #[test]
+#[ignore = "needs curl; the job registry runs it"]
 fn old_ids_come_back_beside_what_producers_have_registered_since() {
     let servers = start();
     let client = Client::of(&servers);
@@ -105,6 +107,7 @@ fn old_ids_come_back_beside_what_producers_have_registered_since() {
 }
 
 #[test]
+#[ignore = "needs curl; the job registry runs it"]
 fn a_replacement_names_what_it_does_not_bring_back() {
     let servers = start();
     let client = Client::of(&servers);
