@@ -61,7 +61,8 @@ impl BackupPass<'_> {
             let kept_id = catalog.get(&name).ok().map(|log| log.id).filter(|id| kept.contains(id));
             match kept_id {
                 Some(id) if prunes => {
-                    if self.warned.lock().insert(id) {
+                    let is_new = self.warned.lock().insert(id);
+                    if is_new {
                         kept_topics.insert(name.topic_name());
                     }
                 }

@@ -32,6 +32,7 @@ use super::reporting::place::Place;
 use super::system::blocking_client::BlockingClient;
 
 /// A directory or a server, with all its logs.
+#[allow(clippy::large_enum_variant, reason = "a command has only one or two of these")]
 pub(crate) enum Target {
     Directory(Directory),
     /// A server or a cluster. The client retries and fails over.

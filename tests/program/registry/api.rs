@@ -151,7 +151,8 @@ fn a_one_of_evolves_if_its_types_have_a_constant_tag_with_a_default() {
         }
         json!({"schemaType": "JSON", "schema": schema.to_string()})
     };
-    let tags: [(&dyn Fn(&str) -> Value, bool); 7] = [
+    type Tag<'a> = &'a dyn Fn(&str) -> Value;
+    let tags: [(Tag<'_>, bool); 7] = [
         (&|name| json!({"const": name, "default": name}), true),
         (&|name| json!({"enum": [name], "default": name}), true),
         (&|name| json!({"$ref": format!("#/$defs/{name}-tag"), "default": name}), true),

@@ -9,7 +9,7 @@ use crate::broker::support::block_on;
 use crate::servers::{Servers, program};
 
 fn back_up(servers: &Servers) {
-    block_on(servers.run(0, &format!("backup {}", servers.log_dir(1).display()))).unwrap();
+    block_on(servers.run(0, &format!("backup {}", servers.log_dir(1).display()))).expect("a backup");
 }
 
 fn delete_for_good(client: &Client<'_>, path: &str) {
@@ -20,7 +20,7 @@ fn delete_for_good(client: &Client<'_>, path: &str) {
 fn restore(servers: &Servers, flags: &[&str]) -> Output {
     let mut command = Command::new(program());
     command.args(["topics", "restore", "_schemas", "--replace", "--server", &servers.grpc[0]]);
-    command.arg("--from").arg(servers.log_dir(1)).args(flags).output().unwrap()
+    command.arg("--from").arg(servers.log_dir(1)).args(flags).output().expect("proglog runs")
 }
 
 /// Runs the commands as they are printed, and checks that nothing is missing then.
@@ -29,7 +29,7 @@ fn follow(servers: &Servers, printed: &Output) {
     let (_, script) = text.split_once("and run:\n").unwrap_or_else(|| panic!("{printed:?}"));
     let mut shell = Command::new("sh");
     shell.env("SCHEMA_REGISTRY_URL", format!("http://{}", servers.http[0]));
-    let done = shell.args(["-euc", script]).output().unwrap();
+    let done = shell.args(["-euc", script]).output().expect("sh runs");
     assert!(done.status.success(), "{script}: {done:?}");
 
     let again = restore(servers, &[]);
