@@ -2,6 +2,7 @@
 
 mod advice;
 mod all;
+mod checked;
 mod directory;
 
 use std::io::{self, Write};
@@ -11,6 +12,7 @@ use clap::Args;
 use serde::Serialize;
 
 use self::advice::Advice;
+use self::checked::Checked;
 use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -21,8 +23,7 @@ use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::readable_records::ReadableRecords;
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{
-    CatalogError, CatalogReader, Finding, FindingKind, LogEntry, LogError, LogName, Offset,
-    Position, Report, Verdict,
+    CatalogError, CatalogReader, Finding, LogEntry, LogError, LogName, Report, Verdict,
 };
 
 const DETAILS: &str = "\
@@ -58,48 +59,6 @@ pub(crate) struct VerifyArgs {
 
     #[command(flatten)]
     pub(crate) partition: PartitionArgs,
-}
-
-/// The result of one log's check.
-struct Checked {
-    report: Report,
-    /// The intact records that a repair would discard.
-    readable: Option<ReadableRecords>,
-    /// The failure if the log's directory is missing, or has no segment. Its hint takes the place of the advice.
-    missing: Option<Failure>,
-}
-
-impl Checked {
-    /// The result for a log that the catalog lists, but that has no segment.
-    fn of_missing(error: &LogError, dir: &Path) -> Checked {
-        let finding = Finding {
-            kind: FindingKind::MissingRecords,
-            segment: Offset(0),
-            offset: Offset(0),
-            position: Position(0),
-            message: format!("all segments are missing from {}", dir.display()),
-        };
-        let report = Report {
-            segments: 0,
-            records: 0,
-            store_bytes: 0,
-            lowest_offset: Offset(0),
-            next_offset: Offset(0),
-            unchecksummed: 0,
-            lost: 0,
-            live_writer: false,
-            findings: vec![finding],
-            untold: 0,
-        };
-        Checked { report, readable: None, missing: Some(error.into()) }
-    }
-
-    /// Reports the failure of a log without segments.
-    fn report_missing(&self, context: &Context) {
-        if let Some(failure) = &self.missing {
-            context.report(failure.clone());
-        }
-    }
 }
 
 /// Prints the findings and the advice. The last line is the verdict.

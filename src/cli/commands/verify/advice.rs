@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::Checked;
+use super::checked::Checked;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::node_advice;
 use crate::cli::system::log_dir;
