@@ -179,7 +179,9 @@ fn verify_calls_a_directory_sound_only_if_it_has_checked_every_log() {
     let document: serde_json::Value = serde_json::from_str(&said.stdout).expect("one document");
     assert_eq!(document["verdict"], "damaged");
     let logs = document["logs"].as_array().expect("logs");
-    assert!(logs.contains(&serde_json::json!({"log": "orders", "verdict": "damaged"})), "{logs:?}");
+    let orders = logs.iter().find(|log| log["log"] == "orders").expect("the damaged log");
+    assert_eq!(orders["verdict"], "damaged");
+    assert_eq!(orders["findings"][0]["kind"], "missing_records");
     assert_fails(said, 3, "orders");
 }
 

@@ -9,7 +9,8 @@ use crate::broker::support::block_on;
 use crate::servers::{Servers, program};
 
 fn back_up(servers: &Servers) {
-    block_on(servers.run(0, &format!("backup {}", servers.log_dir(1).display()))).expect("a backup");
+    block_on(servers.run(0, &format!("backup {}", servers.log_dir(1).display())))
+        .expect("a backup");
 }
 
 fn delete_for_good(client: &Client<'_>, path: &str) {
@@ -111,7 +112,10 @@ fn old_ids_come_back_beside_what_producers_have_registered_since() {
 fn a_replacement_names_what_it_does_not_bring_back() {
     let servers = start();
     let client = Client::of(&servers);
-    client.register("truncated", &record("a"));
+    // The first schema gets a segment of its own, so that a truncation can remove it.
+    let long = json!({"type": "string", "title": "x".repeat(2000)}).to_string();
+    client.register("truncated", &json!({"schemaType": "JSON", "schema": long}));
+    block_on(servers.run(0, "topics set _schemas --segment-bytes 1KiB")).unwrap();
     client.register("s", &record("a"));
     client.register("s", &record("a b?"));
     client.call("DELETE /subjects/s/versions/1");
