@@ -40,11 +40,13 @@ impl BackupDir {
     /// Whether no run has finished the copy of a log. The default log has no mark of its own, and a later run may mark
     /// the whole backup again. But the backup gets its id only once a run has finished that log.
     pub(crate) fn is_first_copy(&self, log: &LogEntry) -> bool {
+        if !log.name.is_default() {
+            return self.is_unfinished(log);
+        }
         let root = self.default.dir();
         let id_file = || root.fs.is_dir(&root.path.join(BACKUP_ID_FILE));
-        self.is_unfinished(log)
-            || root.is_marked_incomplete()
-                && id_file().is_err_and(|error| error.kind() == ErrorKind::NotFound)
+        root.is_marked_incomplete()
+            && id_file().is_err_and(|error| error.kind() == ErrorKind::NotFound)
     }
 
     /// Gives an empty segment to a first copy that a crash has left without any.
