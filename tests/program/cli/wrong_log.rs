@@ -188,8 +188,12 @@ fn each_command_covers_or_names_a_damaged_topic_and_its_hints_work() {
             IsSilent => assert_eq!(said.lines().count(), 1, "{command}: {said}"),
         }
 
-        // The hints about a bucket would ask a server that isn't this test's.
-        for hint in suggested(&said).filter(|hint| !hint.starts_with("bucket ")) {
+        // The hints about a bucket would ask a server that isn't this test's. Those that restore a backup need one, so
+        // `health::advice` follows them.
+        let needs_more = |hint: &str| {
+            hint.starts_with("bucket ") || hint.contains("--from DEST") || hint.contains("NEW_DIR")
+        };
+        for hint in suggested(&said).filter(|hint| !needs_more(hint)) {
             if tried.insert(hint.to_owned()) {
                 let place = copy_of(&original);
                 run_merged(&place, &words);
