@@ -42,6 +42,9 @@ impl RestoreAdvice {
 
     /// A note for each topic that a running server can mend alone.
     pub(crate) fn for_topics(&self, root: &Path) -> Vec<String> {
+        if self.topics.is_empty() {
+            return Vec::new();
+        }
         let Ok(reader) = CatalogReader::open(root) else { return Vec::new() };
         let Ok(catalog) = reader.load() else { return Vec::new() };
         let is_replaceable = |topic: &LogName| {
