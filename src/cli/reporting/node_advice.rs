@@ -9,7 +9,7 @@ use crate::log::node::wal::MemberLog;
 
 /// The way for damage in the segments and directories of a node's logs, unless [`for_obstacle`] has another.
 pub(crate) const START: &str =
-    "start the node if it is stopped: it repairs damaged and missing records from its peers";
+    "start the node if it is stopped: it gets damaged and missing records back from its peers";
 
 /// The advice for damage that may lie only in the segments and directories of the logs.
 pub(crate) fn for_records(dir: &Path) -> String {
@@ -51,7 +51,7 @@ pub(crate) fn for_missing_volume(dir: &Path) -> Option<String> {
         return Some(format!("{mount}. Otherwise {}", replace(dir)));
     }
     Some(format!(
-        "{mount}. Otherwise run `mkdir -p {}` as the node's user, and start the node, which then repairs its logs \
+        "{mount}. Otherwise run `mkdir -p {}` as the node's user, and start the node, which then gets its logs back \
          from its peers",
         quoted(volume.dir.as_os_str())
     ))
