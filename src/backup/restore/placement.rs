@@ -14,8 +14,8 @@ use crate::log::copies::restore::source::SourceLog;
 use crate::log::{LogName, Offset};
 use crate::records::partitioner::{KeyCheck, Partitioner, Router};
 
-/// It takes this many different keys to recognize a partitioner. Up to so many partitions are read, and so many keys of
-/// each.
+/// The number of different keys that identify a partitioner. It also limits the sampled partitions, and the keys
+/// that are read from each.
 const N_SAMPLED: usize = 16;
 
 /// Where the records of a newer topic go.

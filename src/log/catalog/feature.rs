@@ -51,7 +51,7 @@ pub(super) struct Flag {
 /// The change that puts a feature into use. It is durable before anything of that feature is written.
 #[derive(Clone, Copy)]
 pub(crate) struct Mark {
-    /// Its fields in the catalog's tail, and in a command of a round.
+    /// The mark's field numbers in the catalog's tail, and in a command of a round.
     pub(in crate::log) tail: u8,
     pub(in crate::log) command: u8,
     /// What happens instead, while a node can't read the feature.

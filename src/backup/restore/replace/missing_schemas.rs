@@ -11,7 +11,7 @@ use super::schemas::{BackedUp, SchemaIds, Version};
 
 pub(crate) struct MissingSchema {
     pub(crate) subject: String,
-    /// Its number in the backup.
+    /// The version number that the schema has in the backup.
     pub(crate) version: i32,
     pub(crate) id: u32,
     /// The number that the import gives it.

@@ -45,7 +45,7 @@ pub(super) struct BucketArgs {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Time {
     Absolute(TimePoint),
-    /// It could lie before the mistake in a dry run, and after it in the real one.
+    /// A relative time could lie before the mistake in a dry run, and after it in the real one.
     Relative,
 }
 
