@@ -12,7 +12,7 @@ use super::ids::ForeignIds;
 use super::request::Request;
 use crate::decoding::{Contents, Registered, split_context};
 use crate::log::LogName;
-use crate::security::Action;
+use crate::security::{Action, Need};
 use crate::service::NewRecord;
 use crate::service::audit::Event;
 
@@ -98,23 +98,25 @@ impl<'a> Call<'a> {
     }
 
     /// An empty subject stands for the global settings.
-    pub(super) fn require(&self, subject: &str, action: Action) -> Result<()> {
-        Ok(self.request.caller.require(&self.topic_of(subject), action)?)
+    pub(super) fn require(&self, subject: &str, need: Need) -> Result<()> {
+        Ok(self.request.caller.require(&self.topic_of(subject), need)?)
     }
 
-    pub(super) fn may(&self, subject: &str, action: Action) -> bool {
-        self.request.caller.may(&self.topic_of(subject), action)
+    pub(super) fn may(&self, subject: &str, need: Need) -> bool {
+        self.request.caller.may(&self.topic_of(subject), need)
     }
 
     /// A consumer of `_schemas` can read all subjects in that topic anyway.
     pub(super) fn may_read(&self, subject: &str) -> bool {
-        self.may(subject, Action::Consume)
-            || self.may(subject, Action::Produce)
-            || self.request.caller.may(self.schemas_topic, Action::Consume)
+        let caller = &self.request.caller;
+        // The file comes first, since asking the stored rules without trust in them makes the request fail.
+        caller.may(self.schemas_topic, Need::InFile(Action::Consume))
+            || self.may(subject, Need::ReadSchemas)
+            || caller.may(self.schemas_topic, Need::Read)
     }
 
     pub(super) fn require_read(&self, subject: &str) -> Result<()> {
-        if self.may_read(subject) { Ok(()) } else { self.require(subject, Action::Consume) }
+        if self.may_read(subject) { Ok(()) } else { self.require(subject, Need::ReadSchemas) }
     }
 
     /// Like [`Call::require_read`], for one version, if that exists.
@@ -122,7 +124,7 @@ impl<'a> Call<'a> {
         if self.may_read(subject) || found.is_some_and(|it| self.may_read_as_reference(it)) {
             return Ok(());
         }
-        self.require(subject, Action::Consume)
+        self.require(subject, Need::ReadSchemas)
     }
 
     /// The versions of a subject that the caller may read, also the soft-deleted ones. The newest comes first.

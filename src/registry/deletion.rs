@@ -11,7 +11,7 @@ use super::error::{
 use super::records::{markers, record, version_fields};
 use super::settings::require_writable;
 use crate::decoding::{Key, Registered};
-use crate::security::Action;
+use crate::security::Need;
 use crate::service::audit::Event;
 
 const IS_DELETED: &str = "is soft-deleted already: add `permanent=true` to delete it for good";
@@ -19,7 +19,7 @@ const IS_LIVE: &str = "has to be soft-deleted first: leave out `permanent=true`"
 
 pub(super) fn delete_subject(call: &Call<'_>) -> Result<Outcome> {
     let subject = call.request.subject();
-    call.require(&subject, Action::Admin)?;
+    call.require(&subject, Need::ManageSchemas)?;
     let is_permanent = call.request.flag("permanent");
     let mut versions = Vec::from_iter(call.contents.versions(&subject));
     if versions.is_empty() {
@@ -42,7 +42,7 @@ pub(super) fn delete_subject(call: &Call<'_>) -> Result<Outcome> {
 
 pub(super) fn delete_version(call: &Call<'_>) -> Result<Outcome> {
     let subject = call.request.subject();
-    call.require(&subject, Action::Admin)?;
+    call.require(&subject, Need::ManageSchemas)?;
     let is_permanent = call.request.flag("permanent");
     let found = call.version(is_permanent).or_else(|_| call.version(true))?;
     let version = found.version();

@@ -10,7 +10,7 @@ use super::identity::{is_descriptor, is_same, parse};
 use super::records::{Fields, version_fields};
 use super::schemas::{Schema, SchemaType};
 use crate::decoding::{Registered, SchemaId, split_context};
-use crate::security::Action;
+use crate::security::Need;
 
 /// The most text in a list of schemas.
 const MAX_LIST_BYTES: usize = 32 << 20;
@@ -160,7 +160,7 @@ fn holders<'a>(call: &Call<'a>) -> Result<Vec<&'a Registered>> {
     if readable.is_empty() {
         if call.is_confirmed {
             // This counts and logs the denial. The caller doesn't learn the topic.
-            let _ = call.require(&holders[0].subject, Action::Consume);
+            let _ = call.require(&holders[0].subject, Need::ReadSchemas);
         }
         let message = "permission denied: this request needs the permission `produce` or `consume` on a topic \
                        that has this schema";

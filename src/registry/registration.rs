@@ -12,7 +12,7 @@ use super::records::{essence, record, version_fields};
 use super::schemas::{Schema, Steps};
 use super::settings::{LEVEL, MAX_NAME_BYTES, MODE, require_room, require_writable};
 use crate::decoding::{Definition, Key, MAX_REFERENCES, Registered, parse_untrusted, plain_guid};
-use crate::security::Action;
+use crate::security::Need;
 
 /// The most text of earlier versions, with their references, that one check of compatibility parses.
 const MAX_CHECKED_BYTES: usize = 64 << 20;
@@ -146,7 +146,7 @@ impl Submission {
 fn unless_denied(
     call: &Call<'_>,
     has_right: bool,
-    action: Action,
+    need: Need,
     handler: fn(&Call<'_>) -> Result<Outcome>,
 ) -> Result<Outcome> {
     let subject = call.request.subject();
@@ -156,14 +156,14 @@ fn unless_denied(
         {
             return Ok(outcome);
         }
-        call.require(&subject, action)?;
+        call.require(&subject, need)?;
     }
     handler(call)
 }
 
 pub(super) fn register(call: &Call<'_>) -> Result<Outcome> {
-    let may_produce = call.may(&call.request.subject(), Action::Produce);
-    unless_denied(call, may_produce, Action::Produce, find_or_add)
+    let may_produce = call.may(&call.request.subject(), Need::Append);
+    unless_denied(call, may_produce, Need::Append, find_or_add)
 }
 
 fn find_or_add(call: &Call<'_>) -> Result<Outcome> {
@@ -187,7 +187,7 @@ fn find_or_add(call: &Call<'_>) -> Result<Outcome> {
         return Ok(registered(found));
     }
 
-    if !call.may(&subject, Action::Produce) {
+    if !call.may(&subject, Need::Append) {
         return Err(ApiError::new(DENIED, "A new version needs the permission `produce`"));
     }
     submission.check_new(call, &subject)?;
@@ -275,7 +275,7 @@ fn registered(stored: &Registered) -> Outcome {
 }
 
 pub(super) fn look_up(call: &Call<'_>) -> Result<Outcome> {
-    unless_denied(call, call.may_read(&call.request.subject()), Action::Consume, find_version)
+    unless_denied(call, call.may_read(&call.request.subject()), Need::ReadSchemas, find_version)
 }
 
 fn find_version(call: &Call<'_>) -> Result<Outcome> {

@@ -5,15 +5,15 @@ use percent_encoding::percent_decode_str;
 
 use super::error::{ApiError, BAD_REQUEST, Result};
 use crate::log::LogName;
-use crate::security::{AccessError, Action};
+use crate::security::{AccessError, Need};
 use crate::service::audit::Actor;
 
 /// What the ACL allows the caller.
 pub(crate) trait Permissions: Send + Sync {
-    fn may(&self, topic: &LogName, action: Action) -> bool;
+    fn may(&self, topic: &LogName, need: Need) -> bool;
 
     /// Like [`Permissions::may`], but a denial is counted and logged.
-    fn require(&self, topic: &LogName, action: Action) -> std::result::Result<(), AccessError>;
+    fn require(&self, topic: &LogName, need: Need) -> std::result::Result<(), AccessError>;
 }
 
 pub(crate) struct Request {

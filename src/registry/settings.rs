@@ -9,7 +9,7 @@ use super::error::{
 };
 use super::records::{Fields, essence, markers, record};
 use crate::decoding::{Key, MAX_CONTENTS_BYTES, parse_untrusted, split_context};
-use crate::security::Action;
+use crate::security::Need;
 use crate::service::audit::Event;
 
 pub(super) const MAX_NAME_BYTES: usize = 1024;
@@ -131,7 +131,7 @@ impl Setting {
     /// Returns the subject in the path, if its setting may be changed.
     fn check_change(&self, call: &Call<'_>) -> Result<Option<String>> {
         let subject = call.request.optional_subject();
-        call.require(subject.as_deref().unwrap_or_default(), Action::Admin)?;
+        call.require(subject.as_deref().unwrap_or_default(), Need::ManageSchemas)?;
         if self.field == MODE.field {
             subject.as_deref().map_or(Ok(()), check_subject)?;
         } else {
@@ -149,9 +149,9 @@ impl Setting {
 pub(super) fn put_level(call: &Call<'_>) -> Result<Outcome> {
     let subject = call.request.optional_subject();
     let name = subject.as_deref().unwrap_or_default();
-    let is_producer = subject.is_some() && call.may(name, Action::Produce);
+    let is_producer = subject.is_some() && call.may(name, Need::Append);
     if !is_producer {
-        call.require(name, Action::Admin)?;
+        call.require(name, Need::ManageSchemas)?;
     }
 
     let mut new = Fields::new();
@@ -176,7 +176,7 @@ pub(super) fn put_level(call: &Call<'_>) -> Result<Outcome> {
 
     // kafkajs's client sets the level after each first registration. A producer may do so if that changes nothing.
     let unchanged = json!({"compatibility": LEVEL.applied(call, subject.as_deref())});
-    if response == unchanged && !call.may(name, Action::Admin) {
+    if response == unchanged && !call.may(name, Need::ManageSchemas) {
         return Ok(Outcome::of(&response));
     }
     LEVEL.put(call, new, &response)

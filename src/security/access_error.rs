@@ -29,6 +29,9 @@ pub(crate) enum AccessError {
         /// The object's name in backticks, or a description if the caller may not learn the name.
         object: String,
     },
+    /// Only stored rules or users could allow the request, and the node's copy of them may be out of date.
+    #[error("this node can't confirm that its stored rules and users are current")]
+    Untrusted,
 }
 
 impl AccessError {
@@ -41,6 +44,7 @@ impl AccessError {
         match self {
             AccessError::Unauthenticated(sent) => sent.hint(),
             AccessError::Denied { .. } => "ask the administrator of the server for this permission",
+            AccessError::Untrusted => "retry shortly, or ask another node",
         }
     }
 }

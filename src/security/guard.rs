@@ -1,5 +1,7 @@
 //! The guard: authenticates and authorizes each request.
 
+mod needs;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -229,18 +231,6 @@ impl Guard {
         self.authorize(subject, action).map_err(|_| self.denied(subject, &self.log_name, action))
     }
 
-    /// Like [`Guard::require_still`], for the log of this name in the ACL.
-    pub(crate) fn require_still_for(
-        &self,
-        subject: &Subject,
-        log: &str,
-        action: Action,
-    ) -> Result<(), AccessError> {
-        self.require_unexpired(subject, action)
-            .map_err(|_| AccessError::Unauthenticated(CredentialKind::Outdated))?;
-        self.require_allowed(subject, log, action)
-    }
-
     fn require_unexpired(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
         if let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject
             && now_s() >= *expires_at_s
@@ -297,27 +287,6 @@ impl Guard {
             subject.name().is_some_and(|name| list.decide(name, &self.log_name, action).allowed)
         });
         if is_allowed { Ok(()) } else { Err(Denied) }
-    }
-
-    /// Whether the subject may do this with the log of this name in the ACL. A custom model may take long to decide,
-    /// but holds up no other task meanwhile.
-    pub(crate) fn allows(&self, subject: &Subject, log: &str, action: Action) -> bool {
-        let Some(list) = &self.access_list else { return true };
-        subject.name().is_some_and(|name| list.allows(name, log, action))
-    }
-
-    /// Like [`Guard::allows`]. A denial is counted and logged.
-    pub(crate) fn require_allowed(
-        &self,
-        subject: &Subject,
-        log: &str,
-        action: Action,
-    ) -> Result<(), AccessError> {
-        if self.allows(subject, log, action) {
-            return Ok(());
-        }
-        self.denied(subject, log, action);
-        Err(AccessError::denied(action, log))
     }
 
     /// Counts and logs a denial.

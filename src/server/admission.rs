@@ -5,6 +5,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use axum::body::Body;
 use axum::response::Response;
@@ -12,16 +13,21 @@ use hyper::Request;
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
 use super::lease::{Lease, LeasedBody, RejectionTrailers};
-use crate::log::{CatalogError, LogError, LogName};
+use crate::log::{CatalogError, LogError, LogName, LogSettings, SettingsChange};
 use crate::security::{
-    ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Login, LoginError,
-    Session, Subject, Users, bearer_token, object_of,
+    ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Identity, Login,
+    LoginError, Resource, Session, Subject, Users, bearer_token,
 };
-use crate::service::{GroupAccess, ServiceError};
+use crate::service::{GroupAccess, Logs, ServiceError};
 
-pub(super) use crate::security::Action;
+pub(super) use crate::security::{Action, Need};
 
-const LOG_ACTIONS: [Action; 3] = [Action::Produce, Action::Consume, Action::Admin];
+/// The permissions on a log that clients are shown, each with the needs that it stands for.
+const PERMISSIONS: [(Action, &[Need]); 3] = [
+    (Action::Produce, &[Need::Append]),
+    (Action::Consume, &[Need::Read]),
+    (Action::Admin, &[Need::Configure, Need::Grow, Need::Truncate]),
+];
 
 /// Who may make a kind of request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,14 +38,14 @@ pub(super) enum Access {
     Known,
     /// Any authenticated caller, whose permissions the handler checks for each log that the request names.
     PerLog,
-    /// Callers with the permission for this action.
-    Needs(Action),
+    /// Callers with the permission for this need, on the log that the request names.
+    Needs(Need),
 }
 
 impl Access {
     /// Whether such requests use the log, so that it has to be open.
     pub(super) const fn uses_log(self) -> bool {
-        matches!(self, Access::Needs(Action::Produce | Action::Consume | Action::Admin))
+        matches!(self, Access::Needs(need) if !matches!(need.action(), Action::Metrics))
     }
 }
 
@@ -62,6 +68,16 @@ pub(super) struct Remote<'a> {
 impl Remote<'_> {
     const fn attempt(self, action: Option<Action>) -> Attempt<'static> {
         Attempt { protocol: Some(self.protocol), client: self.address, action, user: None }
+    }
+
+    fn identity(self, subject: Subject, is_stored: bool) -> Arc<Identity> {
+        Arc::new(Identity {
+            subject,
+            is_stored,
+            certificate_name: None,
+            host: self.address.map(|address| address.ip()),
+            lacked_trust: AtomicBool::new(false),
+        })
     }
 }
 
@@ -120,7 +136,8 @@ impl Admission {
         remote: Remote<'_>,
         request: &Request<B>,
     ) -> Result<Caller, Denial> {
-        let action = if let Access::Needs(action) = access { Some(action) } else { None };
+        let need = if let Access::Needs(need) = access { Some(need) } else { None };
+        let action = need.map(Need::action);
         let mut caller = Caller::default();
         if self.is_guarded() && access != Access::Open {
             caller = match request.extensions().get() {
@@ -131,9 +148,9 @@ impl Admission {
         if let Some(log) = log {
             caller.log = self.log_name(log).map_err(Denial::BadName)?;
         }
-        if let Some(action) = action {
-            caller.require(&caller.log, action)?;
-            caller.action = Some(action);
+        if let Some(need) = need {
+            caller.require(&caller.log, need)?;
+            caller.need = Some(need);
         }
         Ok(caller)
     }
@@ -154,13 +171,15 @@ impl Admission {
         let subject = guard
             .require_known_for(&credentials(remote.certificate, bearer), remote.attempt(action))
             .map_err(|_| AccessError::Unauthenticated(sent))?;
-        Ok(Caller { identity: Some((Arc::clone(guard), subject)), ..Caller::default() })
+        let identity = Some((Arc::clone(guard), remote.identity(subject, false)));
+        Ok(Caller { identity, ..Caller::default() })
     }
 
     /// The caller on a Kafka listener without logins. The ACL applies to it as to any other.
-    pub(super) fn anonymous(&self) -> Caller {
+    pub(super) fn anonymous(&self, remote: Remote<'_>) -> Caller {
         let subject = Subject::Named { name: ANONYMOUS.to_owned(), expires_at_s: None };
-        let identity = self.active_guard().map(|guard| (Arc::clone(guard), subject));
+        let identity =
+            self.active_guard().map(|guard| (Arc::clone(guard), remote.identity(subject, false)));
         Caller { identity, ..Caller::default() }
     }
 
@@ -183,7 +202,8 @@ impl Admission {
                 if matches!(result, Err(LoginError::Busy)) {
                     return Err(Denial::Busy);
                 }
-                let identity = Some((Arc::clone(guard), subject.or(Err(rejected))?));
+                let identity =
+                    Some((Arc::clone(guard), remote.identity(subject.or(Err(rejected))?, false)));
                 Ok(Caller { identity, session: result.clone().ok(), ..Caller::default() })
             }
         }
@@ -232,17 +252,12 @@ fn credentials<'a>(
 #[derive(Clone, Debug, Default)]
 pub(super) struct Caller {
     /// `None` if the request needs no credentials.
-    identity: Option<(Arc<Guard>, Subject)>,
+    identity: Option<(Arc<Guard>, Arc<Identity>)>,
     /// `None` unless it has logged in as a user.
     session: Option<Session>,
     pub(super) log: LogName,
     /// `None` if the request needs no permission.
-    action: Option<Action>,
-}
-
-/// The name of a log in the ACL.
-fn object<'a>(guard: &'a Guard, log: &'a LogName) -> &'a str {
-    object_of(log.as_str(), guard.log_name())
+    need: Option<Need>,
 }
 
 impl Caller {
@@ -261,7 +276,7 @@ impl Caller {
 
     /// The caller's subject; empty on a server without authentication.
     pub(super) fn name(&self) -> &str {
-        self.identity.as_ref().and_then(|(_, subject)| subject.name()).unwrap_or_default()
+        self.identity.as_ref().and_then(|(_, identity)| identity.subject.name()).unwrap_or_default()
     }
 
     /// The name that the ids of its producers belong to. An anonymous producer has the same one as on a server without
@@ -273,94 +288,136 @@ impl Caller {
         }
     }
 
+    fn require_on(&self, resource: Resource<'_>, need: Need) -> Result<(), AccessError> {
+        let Some((guard, identity)) = &self.identity else { return Ok(()) };
+        guard.require_allowed(identity, resource, need)
+    }
+
+    fn may_on(&self, resource: Resource<'_>, need: Need) -> bool {
+        let Some((guard, identity)) = &self.identity else { return true };
+        guard.allows(identity, resource, need)
+    }
+
     /// Checks a permission on any log.
-    pub(super) fn require(&self, log: &LogName, action: Action) -> Result<(), AccessError> {
-        let Some((guard, subject)) = &self.identity else { return Ok(()) };
-        guard.require_allowed(subject, object(guard, log), action)
+    pub(super) fn require(&self, log: &LogName, need: Need) -> Result<(), AccessError> {
+        self.require_on(Resource::Log(log), need)
     }
 
     /// Whether the caller has a permission on a log. A denial is neither counted nor logged.
-    pub(super) fn may(&self, log: &LogName, action: Action) -> bool {
-        let Some((guard, subject)) = &self.identity else { return true };
-        guard.allows(subject, object(guard, log), action)
+    pub(super) fn may(&self, log: &LogName, need: Need) -> bool {
+        self.may_on(Resource::Log(log), need)
     }
 
-    /// Checks a permission on `*`, for requests that concern all logs.
-    pub(super) fn require_for_all(&self, action: Action) -> Result<(), AccessError> {
-        let Some((guard, subject)) = &self.identity else { return Ok(()) };
-        guard.require_allowed(subject, "*", action)
+    /// Whether the caller may know of a log.
+    pub(super) fn may_see(&self, log: &LogName) -> bool {
+        self.may(log, Need::SeeTopic)
     }
 
-    /// Checks the permission to use a consumer group.
-    pub(super) fn require_group(&self, group: &str) -> Result<(), AccessError> {
-        let Some((guard, subject)) = &self.identity else { return Ok(()) };
-        guard.require_allowed(subject, &format!("group:{group}"), Action::Consume)
+    /// Checks what a change of a topic needs, beyond [`Need::ChangeTopic`].
+    pub(super) fn require_change(
+        &self,
+        topic: &LogName,
+        n_partitions: Option<u32>,
+        settings: SettingsChange,
+    ) -> Result<(), AccessError> {
+        if n_partitions.is_some() {
+            self.require(topic, Need::Grow)?;
+        }
+        if settings != SettingsChange::default() {
+            self.require(topic, Need::Configure)?;
+        }
+        Ok(())
     }
 
-    /// Checks the permission to consume a log in which a group has an offset. The request hasn't named that log, so the
-    /// error does so only if the caller may know of it.
+    /// Checks what a new log needs, beyond [`Need::CreateTopic`] on its own name. A further partition may come with
+    /// settings, and it creates its topic if that doesn't exist.
+    pub(super) fn require_new_log(
+        &self,
+        logs: &Logs,
+        log: &LogName,
+        settings: LogSettings,
+    ) -> Result<(), AccessError> {
+        if log.partition_number() == 0 {
+            return Ok(());
+        }
+        let topic = log.topic_name();
+        if settings != LogSettings::default() {
+            self.require(&topic, Need::Configure)?;
+        }
+        let exists = logs.backend.cached_catalog().is_some_and(|it| it.topic(&topic).is_ok());
+        if exists { Ok(()) } else { self.require(&topic, Need::CreateTopic) }
+    }
+
+    /// Checks a permission on the cluster, which is `*` in the policy file.
+    pub(super) fn require_for_all(&self, need: Need) -> Result<(), AccessError> {
+        self.require_on(Resource::Cluster, need)
+    }
+
+    /// Checks a permission on a consumer group.
+    pub(super) fn require_group(&self, group: &str, need: Need) -> Result<(), AccessError> {
+        self.require_on(Resource::Group(group), need)
+    }
+
+    /// Like [`Caller::require_group`], but a denial is neither counted nor logged.
+    pub(super) fn may_in_group(&self, group: &str, need: Need) -> bool {
+        self.may_on(Resource::Group(group), need)
+    }
+
+    /// Checks the permission to delete a group or some of its offsets. `force` also removes its members.
+    pub(super) fn require_group_deletion(
+        &self,
+        group: &str,
+        force: bool,
+    ) -> Result<(), AccessError> {
+        self.require_group(group, Need::DeleteGroup)?;
+        if force { self.require_group(group, Need::UseGroup) } else { Ok(()) }
+    }
+
+    /// Checks the permission to delete a group's offset in a log, as part of deleting the group. The request hasn't
+    /// named that log, so the error does so only if the caller may know of it.
     pub(super) fn require_log_of_group(&self, log: &LogName) -> Result<(), AccessError> {
-        let action = Action::Consume;
-        match self.require(log, action) {
-            Err(_) if !self.may_see(log) => {
+        match self.require(log, Need::Read) {
+            Err(AccessError::Denied { action, .. }) if !self.may_see(log) => {
                 Err(AccessError::Denied { action, object: "all topics of the group".to_owned() })
             }
             checked => checked,
         }
     }
 
-    /// Like [`Caller::require_group`], for a list.
-    pub(super) fn may_see_group(&self, group: &str) -> bool {
-        let Some((guard, subject)) = &self.identity else { return true };
-        guard.allows(subject, &format!("group:{group}"), Action::Consume)
+    /// Checks a permission on a transactional id.
+    pub(super) fn require_transaction(&self, id: &str, need: Need) -> Result<(), AccessError> {
+        self.require_on(Resource::TransactionalId(id), need)
     }
 
-    /// Checks a permission on a transactional id: `produce` to use the id, and `admin` to abort its transaction.
-    pub(super) fn require_transaction(&self, id: &str, action: Action) -> Result<(), AccessError> {
-        let Some((guard, subject)) = &self.identity else { return Ok(()) };
-        guard.require_allowed(subject, &format!("transaction:{id}"), action)
-    }
-
-    /// Whether the caller may use a transactional id or abort its transaction, and so may know of it. A denial is
-    /// neither counted nor logged.
+    /// Whether the caller may know of a transactional id. A denial is neither counted nor logged.
     pub(super) fn may_see_transaction(&self, id: &str) -> bool {
-        let Some((guard, subject)) = &self.identity else { return true };
-        let object = format!("transaction:{id}");
-        [Action::Produce, Action::Admin].into_iter().any(|it| guard.allows(subject, &object, it))
+        self.may_on(Resource::TransactionalId(id), Need::SeeTransaction)
     }
 
     /// Whether a backup by the caller gets a transactional id. `consume` is enough, as for all else in a backup.
     pub(super) fn may_back_up_transaction(&self, id: &str) -> bool {
-        let Some((guard, subject)) = &self.identity else { return true };
-        guard.allows(subject, &format!("transaction:{id}"), Action::Consume)
-            || self.may_see_transaction(id)
+        let mut actions = [Action::Consume, Action::Produce, Action::Admin].into_iter();
+        actions.any(|action| self.may_on(Resource::TransactionalId(id), Need::InFile(action)))
     }
 
     /// When its credentials expire, in Unix seconds.
     pub(super) fn expires_at_s(&self) -> Option<u64> {
-        let Some((_, Subject::Named { expires_at_s, .. })) = &self.identity else { return None };
-        *expires_at_s
-    }
-
-    /// Whether the caller has any permission on a log, and so may know of it.
-    pub(super) fn may_see(&self, log: &LogName) -> bool {
-        LOG_ACTIONS.into_iter().any(|action| self.may(log, action))
-    }
-
-    /// Like [`Caller::may_see`], but a denial is counted and logged.
-    pub(super) fn require_any(&self, log: &LogName) -> Result<(), AccessError> {
-        if self.may_see(log) { Ok(()) } else { self.require(log, Action::Consume) }
+        match self.identity.as_ref()?.1.subject {
+            Subject::Named { expires_at_s, .. } => expires_at_s,
+            Subject::Anonymous => None,
+        }
     }
 
     /// The names of the actions that the caller is allowed on a log.
     pub(super) fn permissions(&self, log: &LogName) -> Vec<String> {
-        let allowed = LOG_ACTIONS.into_iter().filter(|action| self.may(log, *action));
-        allowed.map(|action| action.to_string()).collect()
+        let has = |needs: &[Need]| needs.iter().all(|need| self.may(log, *need));
+        let allowed = PERMISSIONS.into_iter().filter(|(_, needs)| has(needs));
+        allowed.map(|(action, _)| action.to_string()).collect()
     }
 
     /// The permission to renew while the caller sends.
     pub(super) fn lease(&self) -> Option<Lease> {
-        let permission = self.action.map(|action| (self.log.clone(), action));
+        let permission = self.need.map(|need| (self.log.clone(), need));
         let identity =
             self.identity.as_ref().filter(|_| permission.is_some() || self.session.is_some())?;
         Some(Lease::new(identity.clone(), self.session.clone(), permission))
@@ -370,10 +427,10 @@ impl Caller {
     /// second, and ends the body with `end(refusal)` when it is revoked. Responses to appends and to admin requests
     /// are never aborted: their callers must learn the outcome.
     pub(super) fn guard_response(self, mut response: Response, end: RejectionTrailers) -> Response {
-        let is_read = !matches!(self.action, Some(Action::Produce | Action::Admin));
+        let is_read = !matches!(self.need.map(Need::action), Some(Action::Produce | Action::Admin));
         let lease = is_read.then(|| self.lease()).flatten();
-        if let Some((_, subject)) = self.identity {
-            response.extensions_mut().insert(subject);
+        if let Some((_, identity)) = self.identity {
+            response.extensions_mut().insert(identity);
         }
         let Some(lease) = lease else { return response };
         response.map(|body| Body::new(LeasedBody::new(body, lease, end)))
@@ -382,21 +439,29 @@ impl Caller {
 
 impl GroupAccess for Caller {
     fn may_use_group(&self, group: &str) -> bool {
-        self.may_see_group(group)
+        self.may_in_group(group, Need::InFile(Action::Consume))
     }
 
-    fn may_consume(&self, topic: &LogName) -> bool {
-        self.may(topic, Action::Consume)
+    fn may_list_group(&self, group: &str) -> bool {
+        self.may_in_group(group, Need::ListGroup)
+    }
+
+    fn may_see_group(&self, group: &str) -> bool {
+        self.may_in_group(group, Need::SeeGroup)
+    }
+
+    fn may_see_offsets(&self, topic: &LogName) -> bool {
+        self.may(topic, Need::SeeOffsets)
     }
 
     fn may_release_holds(&self, log: &LogName) -> bool {
-        self.may(log, Action::Admin)
+        self.may(log, Need::InFile(Action::Admin))
     }
 }
 
 /// The name of the caller that a response is for, if its request needed credentials.
 pub(super) fn subject_of(response: &Response) -> Option<&str> {
-    response.extensions().get::<Subject>().and_then(Subject::name)
+    response.extensions().get::<Arc<Identity>>()?.subject.name()
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use hyper::HeaderMap;
 use hyper::body::{Frame, SizeHint};
 
 use crate::log::LogName;
-use crate::security::{AccessError, Action, Guard, Session, Subject, object_of};
+use crate::security::{AccessError, Guard, Identity, Need, Resource, Session};
 
 /// How often the permission for a stream is checked again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -24,11 +24,11 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A permission that has to be renewed while a request is in flight.
 pub(super) struct Lease {
     guard: Arc<Guard>,
-    subject: Subject,
+    identity: Arc<Identity>,
     /// `None` unless the caller has logged in as a user.
     session: Option<Session>,
     /// `None` if the request needs no permission on one log.
-    permission: Option<(LogName, Action)>,
+    permission: Option<(LogName, Need)>,
     checked: Instant,
     /// Completes when the session is revoked. It is only made for a stream that has to wait.
     revocation: Option<BoxFuture<'static, ()>>,
@@ -36,25 +36,24 @@ pub(super) struct Lease {
 
 impl Lease {
     pub(super) fn new(
-        (guard, subject): (Arc<Guard>, Subject),
+        (guard, identity): (Arc<Guard>, Arc<Identity>),
         session: Option<Session>,
-        permission: Option<(LogName, Action)>,
+        permission: Option<(LogName, Need)>,
     ) -> Lease {
-        Lease { guard, subject, session, permission, checked: Instant::now(), revocation: None }
+        Lease { guard, identity, session, permission, checked: Instant::now(), revocation: None }
     }
 
     /// Checks the session. Also checks the permission, unless its last check was within [`RECHECK_INTERVAL`].
     pub(super) fn renew(&mut self) -> Result<(), AccessError> {
         if self.session.as_ref().is_some_and(Session::is_revoked) {
-            return Err(self.guard.reject_revoked(&self.subject));
+            return Err(self.guard.reject_revoked(&self.identity.subject));
         }
-        let Some((log, action)) = &self.permission else { return Ok(()) };
+        let Some((log, need)) = &self.permission else { return Ok(()) };
         if self.checked.elapsed() < RECHECK_INTERVAL {
             return Ok(());
         }
         self.checked = Instant::now();
-        let object = object_of(log.as_str(), self.guard.log_name());
-        self.guard.require_still_for(&self.subject, object, *action)
+        self.guard.require_still_for(&self.identity, Resource::Log(log), *need)
     }
 
     /// Is ready once the session is revoked. A stream calls this while it has nothing else to do.
@@ -67,13 +66,13 @@ impl Lease {
         ready!(revocation.poll_unpin(context));
         // A future that has completed must not be polled again.
         self.revocation = None;
-        Poll::Ready(self.guard.reject_revoked(&self.subject))
+        Poll::Ready(self.guard.reject_revoked(&self.identity.subject))
     }
 }
 
 impl fmt::Debug for Lease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Lease").field(&self.subject).field(&self.permission).finish()
+        f.debug_tuple("Lease").field(&self.identity.subject).field(&self.permission).finish()
     }
 }
 

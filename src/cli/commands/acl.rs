@@ -10,7 +10,9 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
-use crate::security::{AccessList, AccessListConfig, Action, Decision, check_subject, object_of};
+use crate::security::{
+    AccessList, AccessListConfig, Decision, PolicyAction, check_subject, object_of,
+};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -68,9 +70,9 @@ struct CheckArgs {
     #[arg(value_name = "OBJ")]
     object: String,
 
-    /// The action: produce, consume, admin, metrics
+    /// The action: produce, consume, admin, metrics, describe
     #[arg(value_name = "ACT", value_parser = action)]
-    action: Action,
+    action: PolicyAction,
 
     /// The server's name for the default log, @default, in the policy
     #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
@@ -90,7 +92,12 @@ pub(crate) fn run(args: AclArgs, context: &Context, out: &mut impl Write) -> any
     };
     let list = AccessList::open(config)
         .map_err(|error| Failure::new(Exit::Usage, "acl", error.to_string()))?;
-    let decision = list.decide(&args.subject, &args.object, args.action);
+    let decide = |action| list.decide_any(&args.subject, &args.object, action);
+    let mut decision = decide(args.action);
+    if args.action == PolicyAction::Describe && !decision.allowed {
+        // Whoever may consume may also see all that `describe` shows.
+        decision = Some(decide(PolicyAction::Consume)).filter(|it| it.allowed).unwrap_or(decision);
+    }
     if context.is_json() {
         let rule = decision.rule.as_ref().map(|rule| {
             json!({"file": rule.file.display().to_string(), "line": rule.line, "text": rule.text})
@@ -112,7 +119,7 @@ impl CheckArgs {
             None => {
                 let policy = self.files.acl_policy_file.display();
                 let subject = &self.subject;
-                let action = self.action;
+                let action = self.action.as_str();
                 let object = &self.object;
                 format!("denied: no rule in {policy} allows {action} on {object} for {subject}")
             }
@@ -124,7 +131,7 @@ fn subject(name: &str) -> Result<String, String> {
     check_subject(name).map(|()| name.to_owned()).map_err(|error| error.to_string())
 }
 
-fn action(name: &str) -> Result<Action, String> {
-    let all = Action::ALL.map(Action::as_str).join(", ");
-    Action::from_name(name).ok_or_else(|| format!("`{name}` is not one of {all}"))
+fn action(name: &str) -> Result<PolicyAction, String> {
+    let all = PolicyAction::ALL.map(PolicyAction::as_str).join(", ");
+    PolicyAction::from_name(name).ok_or_else(|| format!("`{name}` is not one of {all}"))
 }

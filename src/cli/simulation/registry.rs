@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::cluster::ClusterLogSet;
 use crate::log::LogName;
 use crate::registry::{Permissions, ROUTES, Request, Route, SchemaRegistry};
-use crate::security::{AccessError, Action};
+use crate::security::{AccessError, Need};
 use crate::service::{LogRegistry, Schemas, ServiceError};
 
 /// A registry that reads its topic only for a request, so a node that gets none falls behind.
@@ -15,11 +15,11 @@ pub struct Registry(Arc<SchemaRegistry>);
 struct Unrestricted;
 
 impl Permissions for Unrestricted {
-    fn may(&self, _: &LogName, _: Action) -> bool {
+    fn may(&self, _: &LogName, _: Need) -> bool {
         true
     }
 
-    fn require(&self, _: &LogName, _: Action) -> Result<(), AccessError> {
+    fn require(&self, _: &LogName, _: Need) -> Result<(), AccessError> {
         Ok(())
     }
 }

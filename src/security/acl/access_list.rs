@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::action::Action;
+use super::action::{Action, PolicyAction};
 use super::error::AccessListError;
 use super::model::{DEFAULT_MODEL, Model};
 use super::object::flaw_of;
@@ -23,6 +23,18 @@ pub struct AccessListConfig {
     pub model_file: Option<PathBuf>,
 }
 
+/// What other flags of the server forbid in the files of an ACL.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct AclLimits {
+    /// Whether version 0.1.7, which has no action `describe`, has to accept the policy.
+    pub(crate) forbids_describe: bool,
+}
+
+struct AclFiles {
+    config: AccessListConfig,
+    limits: AclLimits,
+}
+
 /// The decision about a request, and the rule that led to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
@@ -35,7 +47,7 @@ pub struct Decision {
 
 /// An access control list (ACL).
 pub struct AccessList {
-    rules: LiveValue<AccessListConfig>,
+    rules: LiveValue<AclFiles>,
 }
 
 impl AccessList {
@@ -45,7 +57,15 @@ impl AccessList {
     ///
     /// A file can't be read, the model isn't supported, or a line of the policy is not a valid rule.
     pub fn open(config: AccessListConfig) -> Result<AccessList, AccessListError> {
-        Ok(AccessList { rules: LiveValue::load(config)? })
+        AccessList::open_within(config, AclLimits::default())
+    }
+
+    /// Like [`AccessList::open`]. Files beyond these limits are rejected, also at a reload.
+    pub(crate) fn open_within(
+        config: AccessListConfig,
+        limits: AclLimits,
+    ) -> Result<AccessList, AccessListError> {
+        Ok(AccessList { rules: LiveValue::load(AclFiles { config, limits })? })
     }
 
     /// Decides whether `subject` may do this with the log of this name. A rule has to allow it, for that log or for
@@ -53,12 +73,22 @@ impl AccessList {
     #[must_use]
     #[doc(hidden)]
     pub fn decide(&self, subject: &str, log: &str, action: Action) -> Decision {
+        self.decide_any(subject, log, action.into())
+    }
+
+    /// Like [`AccessList::decide`], for any action that a rule can name.
+    pub(crate) fn decide_any(&self, subject: &str, log: &str, action: PolicyAction) -> Decision {
         let evaluation = self.rules.get().decide(subject, log, action);
         Decision { allowed: evaluation.allowed, rule: evaluation.rule }
     }
 
     /// Like [`AccessList::decide`], for a server: an evaluation holds up no other task.
-    pub(in crate::security) fn allows(&self, subject: &str, log: &str, action: Action) -> bool {
+    pub(in crate::security) fn allows(
+        &self,
+        subject: &str,
+        log: &str,
+        action: PolicyAction,
+    ) -> bool {
         self.rules.get().allows(subject, log, action)
     }
 
@@ -76,7 +106,7 @@ pub(in crate::security) struct AccessListText {
     policy: String,
 }
 
-impl FileSource for AccessListConfig {
+impl FileSource for AclFiles {
     type Contents = AccessListText;
     type Value = Rules;
     type Error = AccessListError;
@@ -86,17 +116,27 @@ impl FileSource for AccessListConfig {
     }
 
     fn read(&self) -> Result<AccessListText, AccessListError> {
-        let model = self.model_file.as_deref().map(read_text).transpose()?;
-        Ok(AccessListText { model, policy: read_text(&self.policy_file)? })
+        let model = self.config.model_file.as_deref().map(read_text).transpose()?;
+        Ok(AccessListText { model, policy: read_text(&self.config.policy_file)? })
     }
 
     fn build(&self, text: &AccessListText) -> Result<Rules, AccessListError> {
-        let model = Model::parse(text.model.as_deref().unwrap_or(DEFAULT_MODEL))
-            .map_err(|reason| AccessListError::Model { path: self.model_file.clone(), reason })?;
-        let policy = Policy::parse(&text.policy, &self.policy_file, &model)?;
+        let model =
+            Model::parse(text.model.as_deref().unwrap_or(DEFAULT_MODEL)).map_err(|reason| {
+                AccessListError::Model { path: self.config.model_file.clone(), reason }
+            })?;
+        let policy = Policy::parse(&text.policy, &self.config.policy_file, &model)?;
+        if self.limits.forbids_describe
+            && !model.may_interpret(PolicyAction::Describe.as_str())
+            && let Some(rule) = policy.rule_with_describe(&model)
+        {
+            let reason = "older versions reject the action `describe`: remove this rule, or --compatible-with";
+            let path = rule.file.clone();
+            return Err(AccessListError::Policy { path, line: rule.line, reason: reason.into() });
+        }
         warn_of_useless_rules(&policy, &model);
         warn_of_inner_stars(&policy, &model);
-        Rules::new(model, self.model_file.as_deref(), policy)
+        Rules::new(model, self.config.model_file.as_deref(), policy)
     }
 }
 
@@ -132,7 +172,9 @@ fn warn_of_inner_stars(policy: &Policy, model: &Model) {
 
 impl fmt::Debug for AccessList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AccessList").field("config", self.rules.source()).finish_non_exhaustive()
+        f.debug_struct("AccessList")
+            .field("config", &self.rules.source().config)
+            .finish_non_exhaustive()
     }
 }
 
@@ -197,6 +239,17 @@ mod tests {
         fs::write(&model, &anybody[..anybody.len() / 2]).expect("written");
         assert!(matches!(list.reload_if_changed(), Reload::Refused(_)));
         assert!(allows(&list, "bob"));
+    }
+
+    #[test]
+    fn a_server_that_may_be_rolled_back_rejects_describe() {
+        let (dir, list) = open("p, root, *, produce\np, monitor, *, describe\n", None);
+        assert!(list.expect("a list").allows("monitor", "log", PolicyAction::Describe));
+        let config =
+            AccessListConfig { policy_file: dir.path().join("policy.csv"), model_file: None };
+        let limits = AclLimits { forbids_describe: true };
+        let said = AccessList::open_within(config, limits).expect_err("rejected").to_string();
+        assert!(said.contains("policy.csv:2: ") && said.contains("--compatible-with"), "{said}");
     }
 
     #[test]

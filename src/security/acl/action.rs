@@ -42,3 +42,44 @@ impl fmt::Display for Action {
         f.write_str(self.as_str())
     }
 }
+
+/// An action that a rule can name. [`Action`] is released, so it can't get another variant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PolicyAction {
+    Produce,
+    Consume,
+    Admin,
+    Metrics,
+    /// See topics, groups and their offsets, but no records.
+    Describe,
+}
+
+impl PolicyAction {
+    pub(crate) const ALL: [PolicyAction; 5] =
+        [Self::Produce, Self::Consume, Self::Admin, Self::Metrics, Self::Describe];
+
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            PolicyAction::Produce => Action::Produce.as_str(),
+            PolicyAction::Consume => Action::Consume.as_str(),
+            PolicyAction::Admin => Action::Admin.as_str(),
+            PolicyAction::Metrics => Action::Metrics.as_str(),
+            PolicyAction::Describe => "describe",
+        }
+    }
+
+    pub(crate) fn from_name(name: &str) -> Option<PolicyAction> {
+        PolicyAction::ALL.into_iter().find(|action| action.as_str() == name)
+    }
+}
+
+impl From<Action> for PolicyAction {
+    fn from(action: Action) -> PolicyAction {
+        match action {
+            Action::Produce => PolicyAction::Produce,
+            Action::Consume => PolicyAction::Consume,
+            Action::Admin => PolicyAction::Admin,
+            Action::Metrics => PolicyAction::Metrics,
+        }
+    }
+}

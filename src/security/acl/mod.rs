@@ -28,8 +28,10 @@ mod rules;
 mod verdicts;
 mod wildcard;
 
+pub(crate) use access_list::AclLimits;
 pub use access_list::{AccessList, AccessListConfig, Decision};
 pub use action::Action;
+pub(crate) use action::PolicyAction;
 pub use error::AccessListError;
 pub use model::DEFAULT_MODEL;
 pub(crate) use object::object_of;

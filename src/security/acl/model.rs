@@ -6,7 +6,7 @@ use casbin::rhai::EvalAltResult;
 use casbin::{Assertion, CoreApi, DefaultModel, Enforcer, Model as _, NullAdapter};
 use futures_util::FutureExt;
 
-use super::action::Action;
+use super::action::PolicyAction;
 use super::effect::Effect;
 use super::expression::{Expressions, second_arguments};
 use super::nesting;
@@ -84,12 +84,16 @@ impl Model {
             && self.fields("p").is_some_and(|fields| fields == ["sub", "obj", "act"])
     }
 
-    /// Whether a rule with this action can match a request. Always true if the model does more than compare actions,
-    /// since that can't be predicted.
+    /// Whether a rule with this action can match a request.
     pub(super) fn knows_action(&self, action: &str) -> bool {
+        PolicyAction::from_name(action).is_some() || self.may_interpret(action)
+    }
+
+    /// Whether the matcher itself may give this action a meaning. Always true if it does more than compare actions,
+    /// since that can't be predicted.
+    pub(super) fn may_interpret(&self, action: &str) -> bool {
         let compares = ["r_act==p_act", "p_act==r_act"].iter().any(|it| self.matcher.contains(it));
-        let is_quoted = || self.matcher.contains(&format!("\"{action}\""));
-        Action::from_name(action).is_some() || !compares || is_quoted()
+        !compares || self.matcher.contains(&format!("\"{action}\""))
     }
 }
 

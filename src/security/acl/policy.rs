@@ -8,7 +8,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::action::Action;
+use super::action::PolicyAction;
 use super::effect::Effect;
 use super::error::AccessListError;
 use super::model::Model;
@@ -84,6 +84,13 @@ impl Policy {
         }
         Ok(policy)
     }
+
+    /// The first rule that names the action `describe`, alone or in a pattern.
+    pub(super) fn rule_with_describe(&self, model: &Model) -> Option<&Rule> {
+        let at = model.fields("p")?.iter().position(|name| *name == "act")?;
+        let describe = PolicyAction::Describe.as_str();
+        self.rules.iter().find(|(fields, _)| fields[at].contains(describe)).map(|(_, rule)| &**rule)
+    }
 }
 
 fn check(fields: &[String], model: &Model) -> Result<(), String> {
@@ -109,7 +116,7 @@ fn check(fields: &[String], model: &Model) -> Result<(), String> {
         match name {
             _ if value.is_empty() => return Err(format!("its `{name}` is empty")),
             "act" if !model.knows_action(value) => {
-                let actions = Action::ALL.map(Action::as_str).join(", ");
+                let actions = PolicyAction::ALL.map(PolicyAction::as_str).join(", ");
                 let value = value.escape_debug();
                 return Err(format!("`{value}` is not an action: use one of {actions}"));
             }
@@ -210,7 +217,7 @@ mod tests {
         for (line, said) in [
             (
                 "p, root, *, prodce",
-                "`prodce` is not an action: use one of produce, consume, admin, metrics",
+                "`prodce` is not an action: use one of produce, consume, admin, metrics, describe",
             ),
             ("p, root, *, *", "`*` is not an action"),
             ("p, root, *, produce # all", "is not an action"),

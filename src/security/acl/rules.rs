@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::action::Action;
+use super::action::PolicyAction;
 use super::effect::Effect;
 use super::error::AccessListError;
 use super::evaluator::Evaluator;
@@ -20,6 +20,9 @@ pub(in crate::security) struct Rules {
     effect: Effect,
     /// Where each rule stands in the policy file, in Casbin's order.
     rules: Vec<Arc<Rule>>,
+    /// Without a rule that names `describe`, nobody has that action. A pattern for all actions, or a model that ignores
+    /// them, would otherwise allow it where the policy denies all the others by name.
+    names_describe: bool,
 }
 
 /// Where verdicts come from.
@@ -47,9 +50,10 @@ impl Rules {
             |reason| AccessListError::Model { path: model_file.map(Path::to_owned), reason };
         let effect = model.effect;
         let is_built_in = model.is_built_in();
+        let names_describe = policy.rule_with_describe(&model).is_some();
         let evaluator = Evaluator::new(model, &policy).map_err(error)?;
         // Only evaluating a matcher shows whether it can be evaluated.
-        let trial = Request { subject: "somebody", object: ANY_LOG, action: Action::Produce };
+        let trial = Request { subject: "somebody", object: ANY_LOG, action: PolicyAction::Produce };
         evaluator.evaluate(trial).map_err(error)?;
         let source = if is_built_in {
             Source::Index(index_of(&policy))
@@ -57,11 +61,11 @@ impl Rules {
             Source::Casbin(Box::new(evaluator))
         };
         let rules = policy.rules.into_iter().map(|(_, rule)| rule).collect();
-        Ok(Rules { source, effect, rules })
+        Ok(Rules { source, effect, rules, names_describe })
     }
 
     /// Decides whether `subject` may do this with the log of this name, and finds the rule that says so.
-    pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Evaluation {
+    pub(super) fn decide(&self, subject: &str, log: &str, action: PolicyAction) -> Evaluation {
         let verdict = self.verdict(Request { subject, object: log, action }, Evaluator::verdict);
         let rule = match verdict {
             Verdict::AllowedBy(index) | Verdict::DeniedBy(index) => self.rules.get(index as usize),
@@ -71,7 +75,7 @@ impl Rules {
     }
 
     /// Like [`Rules::decide`], for a server: an evaluation holds up no other task.
-    pub(super) fn allows(&self, subject: &str, log: &str, action: Action) -> bool {
+    pub(super) fn allows(&self, subject: &str, log: &str, action: PolicyAction) -> bool {
         let request = Request { subject, object: log, action };
         matches!(self.verdict(request, Evaluator::verdict_for_server), Verdict::AllowedBy(_))
     }
@@ -84,6 +88,9 @@ impl Rules {
         request: Request<'_>,
         ask: impl Fn(&Evaluator, Request<'_>) -> Verdict,
     ) -> Verdict {
+        if request.action == PolicyAction::Describe && !self.names_describe {
+            return Verdict::NoRule;
+        }
         let verdict_of = |request| match &self.source {
             Source::Index(index) => index.get(request).unwrap_or(Verdict::NoRule),
             Source::Casbin(evaluator) => ask(evaluator, request),
@@ -114,7 +121,7 @@ fn index_of(policy: &Policy) -> Verdicts {
     let mut verdicts = Verdicts::default();
     for (index, (fields, _)) in (0..).zip(&policy.rules) {
         if let [subject, object, action] = &fields[..]
-            && let Some(action) = Action::from_name(action)
+            && let Some(action) = PolicyAction::from_name(action)
         {
             verdicts.insert(Request { subject, object, action }, Verdict::AllowedBy(index));
         }
@@ -151,7 +158,7 @@ mod tests {
 
     /// Returns whether a subject may append, and the line that decided.
     fn by(rules: &Rules, subject: &str, log: &str) -> (bool, Option<usize>) {
-        let evaluation = rules.decide(subject, log, Action::Produce);
+        let evaluation = rules.decide(subject, log, PolicyAction::Produce);
         (evaluation.allowed, evaluation.rule.map(|rule| rule.line))
     }
 
@@ -166,14 +173,14 @@ mod tests {
         {
             assert_eq!(by(&rules, subject, log), (false, None), "{subject} {log}");
         }
-        assert!(rules.decide("eve", "mine", Action::Consume).allowed);
-        assert!(!rules.decide("root", "mine", Action::Admin).allowed);
+        assert!(rules.decide("eve", "mine", PolicyAction::Consume).allowed);
+        assert!(!rules.decide("root", "mine", PolicyAction::Admin).allowed);
     }
 
     #[test]
     fn without_rules_nothing_is_allowed() {
         let rules = rules(&[], "");
-        for action in Action::ALL {
+        for action in PolicyAction::ALL {
             for subject in ["root", "", "*"] {
                 assert_eq!(rules.decide(subject, "log", action), Evaluation::default());
             }
@@ -188,6 +195,15 @@ mod tests {
         assert_eq!(by(&rules, "bob", "mine"), (true, Some(1)));
         assert_eq!(by(&rules, "bob", "secret"), (false, Some(2)));
         assert_eq!(by(&rules, "eve", "mine"), (false, Some(3)));
+    }
+
+    #[test]
+    fn describe_counts_only_if_the_policy_names_it() {
+        let patterns = [("r.act == p.act", "regexMatch(r.act, p.act)")];
+        let describes =
+            |policy| rules(&patterns, policy).decide("bob", "x", PolicyAction::Describe).allowed;
+        assert!(!describes("p, bob, *, .*"));
+        assert!(describes("p, bob, *, (describe|metrics)"));
     }
 
     /// Casbin for Python and Go decides alike.

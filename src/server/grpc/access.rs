@@ -7,25 +7,25 @@ use tonic::{Code, Status};
 
 use super::status::with_code;
 use crate::security::AccessError;
-use crate::server::admission::{Access, Action};
+use crate::server::admission::{Access, Action, Need};
 
 /// The access to each method, by its path.
 pub(super) const METHODS: [(&str, Access); 58] = [
-    ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
-    ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
-    ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
-    ("/log.v1.Log/Consume", Access::Needs(Action::Consume)),
-    ("/log.v1.Log/ConsumeStream", Access::Needs(Action::Consume)),
-    ("/log.v1.Log/ConsumeBatch", Access::Needs(Action::Consume)),
-    ("/log.v1.Log/GetLog", Access::Needs(Action::Consume)),
+    ("/log.v1.Log/Produce", Access::Needs(Need::Append)),
+    ("/log.v1.Log/ProduceBatch", Access::Needs(Need::Append)),
+    ("/log.v1.Log/ProduceStream", Access::Needs(Need::Append)),
+    ("/log.v1.Log/Consume", Access::Needs(Need::Read)),
+    ("/log.v1.Log/ConsumeStream", Access::Needs(Need::Read)),
+    ("/log.v1.Log/ConsumeBatch", Access::Needs(Need::Read)),
+    ("/log.v1.Log/GetLog", Access::Needs(Need::SeeOffsets)),
     ("/log.v1.Log/GetServers", Access::Known),
-    ("/log.v1.Logs/Produce", Access::Needs(Action::Produce)),
-    ("/log.v1.Logs/ProduceBatch", Access::Needs(Action::Produce)),
-    ("/log.v1.Logs/ProduceStream", Access::Needs(Action::Produce)),
-    ("/log.v1.Logs/Consume", Access::Needs(Action::Consume)),
-    ("/log.v1.Logs/ConsumeStream", Access::Needs(Action::Consume)),
-    ("/log.v1.Logs/ConsumeBatch", Access::Needs(Action::Consume)),
-    ("/log.v1.Logs/GetLog", Access::Needs(Action::Consume)),
+    ("/log.v1.Logs/Produce", Access::Needs(Need::Append)),
+    ("/log.v1.Logs/ProduceBatch", Access::Needs(Need::Append)),
+    ("/log.v1.Logs/ProduceStream", Access::Needs(Need::Append)),
+    ("/log.v1.Logs/Consume", Access::Needs(Need::Read)),
+    ("/log.v1.Logs/ConsumeStream", Access::Needs(Need::Read)),
+    ("/log.v1.Logs/ConsumeBatch", Access::Needs(Need::Read)),
+    ("/log.v1.Logs/GetLog", Access::Needs(Need::SeeOffsets)),
     // These name their logs in their messages, so they check permissions themselves.
     ("/log.v1.Logs/ReadFrames", Access::PerLog),
     ("/log.v1.Logs/GetCatalog", Access::PerLog),
@@ -61,11 +61,11 @@ pub(super) const METHODS: [(&str, Access); 58] = [
     ("/log.v1.Logs/TakeOverBucket", Access::PerLog),
     ("/log.v1.Logs/PreviewTakeOver", Access::PerLog),
     ("/log.v1.Logs/ConfirmBucket", Access::PerLog),
-    ("/log.v1.Logs/GetBucket", Access::Needs(Action::Metrics)),
+    ("/log.v1.Logs/GetBucket", Access::Needs(Need::InFile(Action::Metrics))),
     ("/log.v1.Logs/GetRollback", Access::Known),
     ("/log.v1.Logs/GetHealth", Access::Known),
     ("/log.v1.Cluster/GetCluster", Access::Known),
-    ("/log.v1.Cluster/ChangeCluster", Access::Needs(Action::Admin)),
+    ("/log.v1.Cluster/ChangeCluster", Access::Needs(Need::InFile(Action::Admin))),
     ("/grpc.health.v1.Health/Check", Access::Open),
     ("/grpc.health.v1.Health/Watch", Access::Open),
     ("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Access::Known),
@@ -85,6 +85,8 @@ pub(super) fn status(refusal: &AccessError) -> Status {
         AccessError::Unauthenticated(_) => (Code::Unauthenticated, "unauthenticated"),
         // Error `permission_denied`: as over HTTP.
         AccessError::Denied { .. } => (Code::PermissionDenied, "permission_denied"),
+        // Error `access_unconfirmed`: as over HTTP.
+        AccessError::Untrusted => (Code::Unavailable, "access_unconfirmed"),
     };
     with_code(code, name, &refusal.to_string(), refusal.hint())
 }

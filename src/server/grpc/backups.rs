@@ -16,7 +16,7 @@ use crate::log::{
     Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogName, LogSummary, Offset,
     TransactionOutcome,
 };
-use crate::server::admission::{Action, Caller};
+use crate::server::admission::{Action, Caller, Need};
 use crate::service::LogHandle;
 use crate::wire::status::with_code;
 use crate::wire::{extended, v1};
@@ -42,7 +42,8 @@ pub(super) async fn catalog(
     let wants_ids = request.get_ref().with_transactional_ids;
     let ids = wants_ids.then(|| id_parts(Arc::clone(&catalog), target::caller(&request)));
     let is_wanted = move |name: &LogName| {
-        only.as_ref().is_none_or(|only| only.covers(name)) && caller.may(name, Action::Consume)
+        only.as_ref().is_none_or(|only| only.covers(name))
+            && caller.may(name, Need::InFile(Action::Consume))
     };
     let baselines = catalog.baselines_for_copies();
     let mut last = None;
@@ -121,7 +122,8 @@ async fn consumed<T>(
     log: (&str, &str),
 ) -> Result<(LogName, LogHandle), Status> {
     let caller = target::caller(request);
-    let (name, id) = target::named(&service.admission, &caller, log, Action::Consume)?;
+    let (name, id) =
+        target::named(&service.admission, &caller, log, Need::InFile(Action::Consume))?;
     let log = service.logs.get(&name, id).await.map_err(|error| status(&error))?;
     Ok((name, log))
 }

@@ -4,7 +4,7 @@ use tonic::{Request, Response, Status};
 
 use super::status::status;
 use super::{access, target};
-use crate::server::admission::Action;
+use crate::server::admission::{Action, Need};
 use crate::service::audit::Event;
 use crate::service::{BucketAction, LogRegistry};
 use crate::wire::v1;
@@ -16,7 +16,7 @@ pub(super) async fn ask(
 ) -> Result<Response<v1::BucketStatus>, Status> {
     if action != BucketAction::Status {
         target::caller(&request)
-            .require_for_all(Action::Admin)
+            .require_for_all(Need::InFile(Action::Admin))
             .map_err(|refusal| access::status(&refusal))?;
     }
     let asked = async { logs.set()?.backend.ask_bucket(action).await };
@@ -30,7 +30,7 @@ pub(super) async fn preview_takeover(
     request: Request<v1::BucketRequest>,
 ) -> Result<Response<v1::TakeOverPreview>, Status> {
     target::caller(&request)
-        .require_for_all(Action::Admin)
+        .require_for_all(Need::InFile(Action::Admin))
         .map_err(|refusal| access::status(&refusal))?;
     let previewed = async { logs.set()?.preview_takeover().await };
     let effects = previewed.await.map_err(|error| status(&error))?;

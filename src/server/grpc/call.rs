@@ -31,7 +31,7 @@ use super::rejections::AppendCall;
 use super::response_memory::ResponseMemory;
 use super::status::{status, too_many_logins};
 use crate::server::admission::{
-    Access, Action, Admission, Caller, Certificate, Denial, Remote, subject_of,
+    Access, Admission, Caller, Certificate, Denial, Need, Remote, subject_of,
 };
 use crate::server::limits::response_budget::{OverflowLimit, ResponseBudget};
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
@@ -211,7 +211,7 @@ impl Calls {
         let access = access::access(request.uri().path());
         // The permission to change the cluster is that on the default log, whatever the call names.
         let is_for_records =
-            matches!(access, Some(Access::Needs(Action::Produce | Action::Consume)));
+            matches!(access, Some(Access::Needs(Need::Append | Need::Read | Need::SeeOffsets)));
         let name =
             headers.get(const { HeaderName::from_static(LOG_NAME) }).filter(|_| is_for_records);
         let name = name.map(|name| String::from_utf8_lossy(name.as_bytes()));

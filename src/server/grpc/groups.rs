@@ -5,7 +5,7 @@ use tonic::{Request, Status};
 use super::status::{invalid, status};
 use super::{access, target};
 use crate::log::{LogName, Offset, ResetOptions, ResetTo};
-use crate::server::admission::{Action, Admission, Caller};
+use crate::server::admission::{Action, Admission, Caller, Need};
 use crate::service::audit::Event;
 use crate::service::{LogRegistry, Logs};
 use crate::wire::extended;
@@ -31,7 +31,7 @@ pub(super) async fn get(
 ) -> Result<extended::Group, Status> {
     let caller = target::caller(&request);
     let group = request.into_inner().group;
-    require(&caller, &group)?;
+    require(&caller, &group, Need::SeeGroup)?;
     Ok(set(logs)?.describe_group(group, caller).await.map_err(|error| status(&error))?.into())
 }
 
@@ -55,7 +55,8 @@ pub(super) async fn reset(
     let actor = target::actor(&request);
     let v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition } =
         request.into_inner();
-    let topic = permitted_topic(&caller, admission, &group, &topic)?;
+    require(&caller, &group, Need::UseGroup)?;
+    let topic = permitted_topic(&caller, admission, &topic)?;
     let to = match to {
         Some(To::Start(true)) => ResetTo::Start,
         Some(To::End(true)) => ResetTo::End,
@@ -80,7 +81,7 @@ pub(super) async fn delete(
     let caller = target::caller(&request);
     let actor = target::actor(&request);
     let v1::DeleteGroupRequest { group, force } = request.into_inner();
-    require(&caller, &group)?;
+    caller.require_group_deletion(&group, force).map_err(|refusal| access::status(&refusal))?;
     let logs = set(logs)?;
     let found = logs.logs_of_group(&group).await.map_err(|error| status(&error))?;
     for (log, _) in &found {
@@ -102,7 +103,8 @@ pub(super) async fn delete_offsets(
     let caller = target::caller(&request);
     let actor = target::actor(&request);
     let v1::DeleteGroupOffsetsRequest { group, topic, force } = request.into_inner();
-    let topic = permitted_topic(&caller, admission, &group, &topic)?;
+    caller.require_group_deletion(&group, force).map_err(|refusal| access::status(&refusal))?;
+    let topic = permitted_topic(&caller, admission, &topic)?;
     let mut found = set(logs)?.logs_of_group(&group).await.map_err(|error| status(&error))?;
     found.retain(|(log, _)| topic.covers(log));
     let cursors = found.iter().map(|(log, _)| (log, &*group)).collect();
@@ -113,16 +115,10 @@ pub(super) async fn delete_offsets(
     Ok(v1::DeleteGroupResponse {})
 }
 
-/// The topic of this name, if the caller may change the group's offsets in it.
-fn permitted_topic(
-    caller: &Caller,
-    admission: &Admission,
-    group: &str,
-    topic: &str,
-) -> Result<LogName, Status> {
-    require(caller, group)?;
+/// The topic of this name, if the caller may change a group's offsets in it.
+fn permitted_topic(caller: &Caller, admission: &Admission, topic: &str) -> Result<LogName, Status> {
     let topic = admission.log_name(topic).map_err(|error| status(&error))?;
-    caller.require(&topic, Action::Consume).map_err(|refusal| access::status(&refusal))?;
+    caller.require(&topic, Need::Read).map_err(|refusal| access::status(&refusal))?;
     Ok(topic)
 }
 
@@ -133,7 +129,7 @@ pub(super) async fn require_for_cursors(
     cursors: Vec<(&LogName, &str)>,
 ) -> Result<(), Status> {
     let group = logs.forbidden_group(cursors, caller).await.map_err(|error| status(&error))?;
-    group.map_or(Ok(()), |group| require(caller, group))
+    group.map_or(Ok(()), |group| require(caller, group, Need::InFile(Action::Consume)))
 }
 
 /// Checks the permission to release the holds of these cursors, if they have any.
@@ -143,12 +139,12 @@ pub(super) async fn require_for_holds(
     cursors: Vec<(&LogName, &str)>,
 ) -> Result<(), Status> {
     let log = logs.forbidden_hold(cursors, caller).await.map_err(|error| status(&error))?;
-    let permitted = log.map_or(Ok(()), |log| caller.require(log, Action::Admin));
+    let permitted = log.map_or(Ok(()), |log| caller.require(log, Need::InFile(Action::Admin)));
     permitted.map_err(|refusal| access::status(&refusal))
 }
 
-fn require(caller: &Caller, group: &str) -> Result<(), Status> {
-    caller.require_group(group).map_err(|refusal| access::status(&refusal))
+fn require(caller: &Caller, group: &str, need: Need) -> Result<(), Status> {
+    caller.require_group(group, need).map_err(|refusal| access::status(&refusal))
 }
 
 /// Callers check permissions first, so that a server without a catalog denies what any other would.

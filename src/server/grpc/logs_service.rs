@@ -11,11 +11,14 @@ use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
     TopicAction, TopicChange,
 };
-use crate::server::admission::Action;
+use crate::server::admission::{Action, Need};
 use crate::service::audit::Event;
 use crate::service::{self, BucketAction, ServiceError};
 use crate::wire::extended::log_server::Log;
 use crate::wire::extended::{self, cursor_update};
+
+/// What it takes to use plain cursors.
+const CURSORS: Need = Need::InFile(Action::Consume);
 
 type Responded<T> = Result<Response<T>, Status>;
 
@@ -33,9 +36,9 @@ impl LogService {
         &self,
         request: &Request<T>,
         log: (&str, &str),
-        action: Action,
+        need: Need,
     ) -> Result<(LogName, Option<LogId>), Status> {
-        target::named(&self.admission, &target::caller(request), log, action)
+        target::named(&self.admission, &target::caller(request), log, need)
     }
 }
 
@@ -121,11 +124,11 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::CreateLogRequest>,
     ) -> Responded<extended::LogSummary> {
         let message = request.get_ref();
-        let (name, _) = self.named(&request, (&message.log, ""), Action::Admin)?;
-        respond(
-            self.set()?.create(&name, message.settings.unwrap_or_default().into()).await,
-            Into::into,
-        )
+        let (name, _) = self.named(&request, (&message.log, ""), Need::CreateTopic)?;
+        let settings = message.settings.unwrap_or_default().into();
+        let permitted = target::caller(&request).require_new_log(self.set()?, &name, settings);
+        permitted.map_err(|refusal| access::status(&refusal))?;
+        respond(self.set()?.create(&name, settings).await, Into::into)
     }
 
     async fn configure_log(
@@ -133,8 +136,11 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::ConfigureLogRequest>,
     ) -> Responded<extended::LogSummary> {
         let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
+        let (name, id) =
+            self.named(&request, (&message.log, &message.log_id), Need::ChangeTopic)?;
         let change = settings_change(message.settings, &message.unset)?;
+        let permitted = target::caller(&request).require(&name, Need::Configure);
+        permitted.map_err(|refusal| access::status(&refusal))?;
         let event = Event::of_log_change(&name, change);
         let changed = self.set()?.configure(&name, id, change);
         respond(target::actor(&request).record(event, changed).await, Into::into)
@@ -145,7 +151,8 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::DeleteLogRequest>,
     ) -> Responded<extended::DeleteLogResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
+        let (name, id) =
+            self.named(&request, (&message.log, &message.log_id), Need::DeleteTopic)?;
         let event = Event::log_deleted(&name);
         let deleted = target::actor(&request).record(event, self.set()?.delete(&name, id)).await;
         respond(deleted, |()| extended::DeleteLogResponse {})
@@ -156,7 +163,7 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::TruncateLogRequest>,
     ) -> Responded<extended::TruncateLogResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), Need::Truncate)?;
         let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
         let truncation = log.truncate_before(Offset(message.before));
         respond(target::actor(&request).record_truncation(&name, truncation).await, |lowest| {
@@ -176,7 +183,7 @@ impl extended::logs_server::Logs for LogService {
             self.logs.page(after, limit, move |name| caller.may_see(name)).await
         } else {
             let name = target::log_name(&self.admission, &only)?;
-            caller.require_any(&name).map_err(|refusal| access::status(&refusal))?;
+            caller.require(&name, Need::SeeTopic).map_err(|refusal| access::status(&refusal))?;
             self.set()?.describe(&name, None).await.map(|log| (vec![log], None))
         };
         respond(page, |(logs, next_after)| extended::ListLogsResponse {
@@ -191,7 +198,7 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::CreateTopicRequest>,
     ) -> Responded<extended::Topic> {
         let message = request.get_ref();
-        let (topic, id) = self.named(&request, (&message.topic, ""), Action::Admin)?;
+        let (topic, id) = self.named(&request, (&message.topic, ""), Need::CreateTopic)?;
         let n_partitions = message.partitions.unwrap_or(1);
         let settings = message.settings.unwrap_or_default().into();
         let action = TopicAction::Create { n_partitions, settings };
@@ -206,8 +213,12 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::ConfigureTopicRequest>,
     ) -> Responded<extended::Topic> {
         let message = request.get_ref();
-        let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
+        let (topic, id) =
+            self.named(&request, (&message.topic, &message.log_id), Need::ChangeTopic)?;
         let settings = settings_change(message.settings, &message.unset)?;
+        let permitted =
+            target::caller(&request).require_change(&topic, message.partitions, settings);
+        permitted.map_err(|refusal| access::status(&refusal))?;
         let action = TopicAction::Configure { n_partitions: message.partitions, settings };
         let change = TopicChange { id, ..TopicChange::new(&topic, action) };
         let event = Event::of_topic_change(&change);
@@ -220,7 +231,8 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::DeleteTopicRequest>,
     ) -> Responded<extended::DeleteTopicResponse> {
         let message = request.get_ref();
-        let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
+        let (topic, id) =
+            self.named(&request, (&message.topic, &message.log_id), Need::DeleteTopic)?;
         let change = TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) };
         let event = Event::of_topic_change(&change);
         let deleted = target::actor(&request).record(event, self.set()?.change_topic(change)).await;
@@ -232,7 +244,9 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::GetTopicRequest>,
     ) -> Responded<extended::Topic> {
         let name = target::log_name(&self.admission, &request.get_ref().topic)?;
-        target::caller(&request).require_any(&name).map_err(|refusal| access::status(&refusal))?;
+        target::caller(&request)
+            .require(&name, Need::SeeTopic)
+            .map_err(|refusal| access::status(&refusal))?;
         respond(self.set()?.topic(&name).await, Into::into)
     }
 
@@ -304,9 +318,9 @@ impl extended::logs_server::Logs for LogService {
         let mut updates = Vec::new();
         for message in request.into_inner().cursors {
             let log = (&*message.log, &*message.log_id);
-            let (name, id) = target::named(&self.admission, &caller, log, Action::Consume)?;
+            let (name, id) = target::named(&self.admission, &caller, log, CURSORS)?;
             if message.hold == Some(true) {
-                target::named(&self.admission, &caller, log, Action::Admin)?;
+                target::named(&self.admission, &caller, log, Need::InFile(Action::Admin))?;
             }
 
             let expected = match message.expected {
@@ -317,7 +331,7 @@ impl extended::logs_server::Logs for LogService {
                 Some(cursor_update::Expected::ExpectNone(false)) | None => Expected::Any,
             };
             let extended::CursorUpdate { cursor, offset, note, hold, .. } = message;
-            let is_foreign = !caller.may_see_group(&cursor);
+            let is_foreign = !caller.may_in_group(&cursor, CURSORS);
             updates.push((
                 name,
                 id,
@@ -348,7 +362,7 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::DeleteCursorRequest>,
     ) -> Responded<extended::DeleteCursorResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), CURSORS)?;
         let expected =
             message.expected_offset.map_or(Expected::Any, |offset| Expected::At(Offset(offset)));
         let cursors = vec![(&name, &*message.cursor)];
@@ -366,7 +380,7 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::ListCursorsRequest>,
     ) -> Responded<extended::ListCursorsResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), CURSORS)?;
         let only = Some(message.only.clone()).filter(|only| !only.is_empty());
         respond(self.set()?.cursors(&name, id, only).await, |cursors| {
             extended::ListCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }

@@ -6,7 +6,7 @@ use super::status::status;
 use super::{access, target};
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{CatalogError, Cursor, LogEntry, LogError};
-use crate::server::admission::{Action, Admission, Caller};
+use crate::server::admission::{Action, Admission, Caller, Need};
 use crate::service::Logs;
 use crate::service::audit::Event;
 use crate::service::vitals::Producers;
@@ -86,7 +86,7 @@ pub(super) async fn cancel(
     let topics = request.get_ref().parse().map_err(malformed)?;
     let names = Vec::from_iter(topics.iter().map(|(topic, _)| topic.as_str()));
     for name in &names {
-        target::named(admission, &caller, (name, ""), Action::Admin)?;
+        target::named(admission, &caller, (name, ""), Need::InFile(Action::Admin))?;
     }
     let event = Event::restore_cancelled(&names.join(","));
     let cancelled = set.backend.restore(RestoreStep::Cancel(topics));
@@ -95,8 +95,8 @@ pub(super) async fn cancel(
 }
 
 fn require(admission: &Admission, caller: &Caller, log: &str) -> Result<(), Status> {
-    target::named(admission, caller, (log, ""), Action::Admin)?;
-    target::named(admission, caller, (log, ""), Action::Produce).map(drop)
+    target::named(admission, caller, (log, ""), Need::InFile(Action::Admin))?;
+    target::named(admission, caller, (log, ""), Need::InFile(Action::Produce)).map(drop)
 }
 
 /// The logs of a request, if the caller may restore them and their groups' offsets.
@@ -113,12 +113,13 @@ fn permitted_logs(
 /// Fails unless the caller may restore this log and its groups' offsets.
 fn permit(admission: &Admission, caller: &Caller, entry: &mut LogEntry) -> Result<(), Status> {
     require(admission, caller, entry.name.as_str())?;
+    let on_group = Need::InFile(Action::Consume);
     for cursor in entry.cursors().filter(|cursor| cursor.is_group) {
-        caller.require_group(&cursor.name).map_err(|refusal| access::status(&refusal))?;
+        caller.require_group(&cursor.name, on_group).map_err(|refusal| access::status(&refusal))?;
     }
     // As in SetCursors, a group doesn't start from a cursor of somebody who may not use that group.
     *entry = entry.with_cursors(entry.cursors().map(|cursor| Cursor {
-        is_foreign: cursor.is_foreign || !caller.may_see_group(&cursor.name),
+        is_foreign: cursor.is_foreign || !caller.may_in_group(&cursor.name, on_group),
         ..cursor.clone()
     }));
     Ok(())

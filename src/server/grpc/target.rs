@@ -6,7 +6,7 @@ use tonic::{Request, Status};
 use super::access;
 use super::status::{invalid, status};
 use crate::log::{LogError, LogId, LogName, ProducerError};
-use crate::server::admission::{Action, Admission, Caller};
+use crate::server::admission::{Admission, Caller, Need};
 use crate::server::rejection_log::ClientAddress;
 use crate::service::audit::Actor;
 use crate::service::{LogHandle, LogRegistry, Offset, Producer};
@@ -51,10 +51,10 @@ pub(super) fn named(
     admission: &Admission,
     caller: &Caller,
     (name, id): (&str, &str),
-    action: Action,
+    need: Need,
 ) -> Result<(LogName, Option<LogId>), Status> {
     let name = log_name(admission, name)?;
-    caller.require(&name, action).map_err(|refusal| access::status(&refusal))?;
+    caller.require(&name, need).map_err(|refusal| access::status(&refusal))?;
     Ok((name, log_id(id)?))
 }
 

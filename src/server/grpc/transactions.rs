@@ -6,7 +6,7 @@ use tonic::{Request, Status};
 use super::status::status;
 use super::{access, target};
 use crate::log::Catalog;
-use crate::server::admission::{Action, Caller};
+use crate::server::admission::{Action, Caller, Need};
 use crate::service::audit::Event;
 use crate::service::{LogRegistry, Logs, ServiceError};
 use crate::text::transaction_summary::TransactionSummary;
@@ -46,7 +46,7 @@ fn page(
         }
         let mut summary = TransactionSummary::of(catalog, id, state);
         summary.logs.retain(|(log, _)| caller.may_see(log));
-        summary.groups.retain(|group| caller.may_see_group(group));
+        summary.groups.retain(|group| caller.may_in_group(group, Need::SeeGroup));
         n_names += summary.logs.len() + summary.groups.len();
         page.transactions.push(summary.into());
     }
@@ -58,7 +58,7 @@ pub(super) async fn abort(
     request: Request<v1::AbortTransactionRequest>,
 ) -> Result<v1::AbortTransactionResponse, Status> {
     let id = &request.get_ref().id;
-    let permitted = target::caller(&request).require_transaction(id, Action::Admin);
+    let permitted = target::caller(&request).require_transaction(id, Need::InFile(Action::Admin));
     permitted.map_err(|refusal| access::status(&refusal))?;
     let aborted = async { logs.set()?.abort_transaction(id).await };
     let aborted = target::actor(&request).record(Event::transaction_aborted(id), aborted).await;

@@ -197,7 +197,9 @@ impl From<RequestError> for Problem {
             RequestError::Access(AccessError::Unauthenticated(_)) => {
                 Some((WWW_AUTHENTICATE, HeaderValue::from_static("Bearer")))
             }
-            RequestError::Busy | RequestError::TooManyLogins => {
+            RequestError::Busy
+            | RequestError::TooManyLogins
+            | RequestError::Access(AccessError::Untrusted) => {
                 Some((RETRY_AFTER, HeaderValue::from(1)))
             }
             RequestError::RangeNotSatisfiable { length } => {

@@ -20,7 +20,7 @@ use super::welcome;
 use crate::log::LogName;
 use crate::registry::{self, ApiError, Permissions, ROUTES, Route, SchemaRegistry};
 use crate::security::AccessError;
-use crate::server::admission::{Action, Caller};
+use crate::server::admission::{Caller, Need};
 use crate::server::rejection_log::Rejection;
 
 const MEDIA_TYPE: HeaderValue = HeaderValue::from_static("application/vnd.schemaregistry.v1+json");
@@ -123,12 +123,12 @@ async fn respond(
 }
 
 impl Permissions for Caller {
-    fn may(&self, topic: &LogName, action: Action) -> bool {
-        Caller::may(self, topic, action)
+    fn may(&self, topic: &LogName, need: Need) -> bool {
+        Caller::may(self, topic, need)
     }
 
-    fn require(&self, topic: &LogName, action: Action) -> Result<(), AccessError> {
-        Caller::require(self, topic, action)
+    fn require(&self, topic: &LogName, need: Need) -> Result<(), AccessError> {
+        Caller::require(self, topic, need)
     }
 }
 

@@ -100,6 +100,7 @@ impl RequestError {
             RequestError::ForeignHost { .. } => "foreign_host",
             RequestError::Access(AccessError::Unauthenticated(_)) => "unauthenticated",
             RequestError::Access(AccessError::Denied { .. }) => "permission_denied",
+            RequestError::Access(AccessError::Untrusted) => "access_unconfirmed",
             RequestError::LogReplaced { .. } => "log_replaced",
             RequestError::Panicked => "internal",
         }
@@ -150,6 +151,9 @@ impl RequestError {
             RequestError::ForeignOrigin { .. }
             | RequestError::ForeignHost { .. }
             | RequestError::Access(AccessError::Denied { .. }) => StatusCode::FORBIDDEN,
+            // Error `access_unconfirmed`: Only stored rules or users could allow the request, and this node can't
+            // confirm that its copy of them is current. Nothing was done, so retry, or ask another node.
+            RequestError::Access(AccessError::Untrusted) => StatusCode::SERVICE_UNAVAILABLE,
             RequestError::Panicked => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }

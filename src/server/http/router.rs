@@ -24,7 +24,7 @@ use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
 use super::{cors, path, registry, response_memory, welcome};
 use crate::security::{AccessError, CredentialKind, Session};
-use crate::server::admission::{Access, Action, Caller, Certificate, Remote, subject_of};
+use crate::server::admission::{Access, Caller, Certificate, Need, Remote, subject_of};
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;
 use crate::service::Offset;
@@ -84,7 +84,7 @@ impl Router {
             if let Some(caller) = caller {
                 response = caller.guard_response(response, |_| None);
             }
-            if operation.access == Access::Needs(Action::Produce)
+            if operation.access == Access::Needs(Need::Append)
                 && let Some(rejection) = response.extensions().get()
             {
                 self.app.rejections.warn(client.address, subject_of(&response), rejection);

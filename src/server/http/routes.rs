@@ -18,7 +18,7 @@ use super::router::Router;
 use super::{console, health, metrics, openapi, original, path, registry, v1};
 use crate::registry::SchemaRegistry;
 use crate::server::addresses::Addresses;
-use crate::server::admission::{Access, Action, Admission};
+use crate::server::admission::{Access, Action, Admission, Need};
 use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
@@ -132,8 +132,8 @@ fn app(parts: Parts<'_>) -> App {
 fn common() -> [Resource; 2] {
     [
         Resource::at("/")
-            .with(original::__path_produce, original::produce, Access::Needs(Action::Produce))
-            .with(original::__path_consume, original::consume, Access::Needs(Action::Consume)),
+            .with(original::__path_produce, original::produce, Access::Needs(Need::Append))
+            .with(original::__path_consume, original::consume, Access::Needs(Need::Read)),
         Resource::at("/openapi.json").with(
             openapi::__path_openapi,
             openapi::openapi,
@@ -144,7 +144,7 @@ fn common() -> [Resource; 2] {
 
 /// The routes of health checks and metrics.
 fn probes() -> [Resource; 4] {
-    let of_metrics = Access::Needs(Action::Metrics);
+    let of_metrics = Access::Needs(Need::InFile(Action::Metrics));
     [
         Resource::at("/livez").with(health::__path_livez, health::livez, Access::Open),
         Resource::at("/startupz").with(health::__path_startupz, health::startupz, Access::Open),

@@ -10,10 +10,11 @@ use tokio::sync::OnceCell;
 use super::broker::{Broker, Endpoint, Opened, PROTOCOL};
 use super::client_codecs::ClientCodecs;
 use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
-use crate::server::admission::{Action, Caller, Certificate};
+use crate::security::AccessError;
+use crate::server::admission::{Caller, Certificate, Need};
 use crate::service::audit::{Actor, Event};
 use crate::service::{LogHandle, Logs, ServiceError};
-use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::reader::Topics;
 
 /// How many partitions of a request are looked up at a time. With more than 30 futures, `join_all` allocates memory for
@@ -73,25 +74,17 @@ impl Call<'_> {
         }
     }
 
-    /// Like [`Call::topic_name`], but fails unless the caller has the permission for `action` on the topic.
-    pub(super) fn topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
+    /// Like [`Call::topic_name`], but fails unless the caller has the permission for `need` on the topic.
+    pub(super) fn topic(&self, topic: &str, need: Need) -> Result<LogName, Failure> {
         let name = self.topic_name(topic)?;
-        match self.caller.require(&name, action) {
-            Ok(()) => Ok(name),
-            Err(denied) => Err(code::TOPIC_AUTHORIZATION_FAILED.because(denied.to_string())),
-        }
-    }
-
-    /// Like [`Call::topic_name`], but fails unless the caller has at least one permission on the topic.
-    pub(super) fn visible_topic(&self, topic: &str) -> Result<LogName, Failure> {
-        let name = self.topic_name(topic)?;
-        if self.caller.may_see(&name) { Ok(name) } else { self.topic(topic, Action::Consume) }
+        self.caller.require(&name, need).map_err(refused(code::TOPIC_AUTHORIZATION_FAILED))?;
+        Ok(name)
     }
 
     /// Like [`Call::topic`], for a request that needs an existing topic. As in Kafka, an invalid name is reported as an
     /// unknown topic.
-    pub(super) fn existing_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
-        self.topic(topic, action).map_err(|failure| match failure.code {
+    pub(super) fn existing_topic(&self, topic: &str, need: Need) -> Result<LogName, Failure> {
+        self.topic(topic, need).map_err(|failure| match failure.code {
             code::INVALID_TOPIC_EXCEPTION => {
                 Failure { code: code::UNKNOWN_TOPIC_OR_PARTITION, ..failure }
             }
@@ -100,8 +93,8 @@ impl Call<'_> {
     }
 
     /// Like [`Call::existing_topic`], but fails unless this server is the leader.
-    pub(super) fn led_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
-        let name = self.existing_topic(topic, action)?;
+    pub(super) fn led_topic(&self, topic: &str, need: Need) -> Result<LogName, Failure> {
+        let name = self.existing_topic(topic, need)?;
         self.set
             .backend
             .leading_term()
@@ -133,10 +126,10 @@ impl Call<'_> {
     pub(super) async fn consumed_partitions<T>(
         &self,
         topics: &Topics<T>,
+        need: Need,
         index_of: impl Fn(&T) -> i32,
     ) -> Vec<Result<LogHandle, Failure>> {
-        let names =
-            Vec::from_iter(topics.iter().map(|(name, _)| self.led_topic(name, Action::Consume)));
+        let names = Vec::from_iter(topics.iter().map(|(name, _)| self.led_topic(name, need)));
         let mut wanted = Vec::new();
         for (topic, (_, partitions)) in names.iter().zip(topics) {
             wanted.extend(partitions.iter().map(|partition| (topic, index_of(partition))));
@@ -149,21 +142,31 @@ impl Call<'_> {
         logs
     }
 
-    /// Checks that the group's name is valid, and that the caller may use the group. The name also serves as the name
+    /// Checks that the group's name is valid, and that the caller may do this with it. The name also serves as the name
     /// of the group's cursors.
-    pub(super) fn check_group(&self, group: &str) -> Result<(), Failure> {
+    pub(super) fn check_group(&self, group: &str, need: Need) -> Result<(), Failure> {
         GroupChange::check_name(group)
             .map_err(|error| code::INVALID_GROUP_ID.because(error.to_string()))?;
-        self.caller
-            .require_group(group)
-            .map_err(|denied| code::GROUP_AUTHORIZATION_FAILED.because(denied.to_string()))
+        self.caller.require_group(group, need).map_err(refused(code::GROUP_AUTHORIZATION_FAILED))
     }
 
-    /// Checks that the caller may use a transactional id.
-    pub(super) fn check_transactional_id(&self, id: &str) -> Result<(), Failure> {
-        self.caller.require_transaction(id, Action::Produce).map_err(|denied| {
-            code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED.because(denied.to_string())
-        })
+    /// Checks a permission on a transactional id.
+    pub(super) fn check_transactional_id(&self, id: &str, need: Need) -> Result<(), Failure> {
+        let permitted = self.caller.require_transaction(id, need);
+        permitted.map_err(refused(code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED))
+    }
+
+    /// Checks a permission on the cluster.
+    pub(super) fn check_cluster(&self, need: Need) -> Result<(), Failure> {
+        self.caller.require_for_all(need).map_err(refused(code::CLUSTER_AUTHORIZATION_FAILED))
+    }
+}
+
+/// Converts a rejection to a failure with this code. A lack of trust gets one that clients retry instead.
+fn refused(denied: ErrorCode) -> impl Fn(AccessError) -> Failure {
+    move |error| match error {
+        AccessError::Untrusted => code::NETWORK_EXCEPTION.because(error.to_string()),
+        _ => denied.because(error.to_string()),
     }
 }
 

@@ -92,7 +92,7 @@ impl<'a> Login<'a> {
                 login.accept(caller);
             }
         } else if !login.offers_sasl || !admission.is_guarded() {
-            login.accept(admission.anonymous());
+            login.accept(admission.anonymous(login.remote));
         }
         login
     }

@@ -21,7 +21,7 @@ use futures_util::stream::FuturesUnordered;
 use super::call::{Call, partition_entry};
 use super::read_order::ReadOrder;
 use crate::log::{Catalog, Offset};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::{LogHandle, ServiceError};
 use crate::wire::kafka::error_code::Failure;
@@ -73,7 +73,7 @@ impl Watched {
         let mut missing = Vec::new();
         for (name, partitions) in topics {
             let numbers = self.numbers.get(name);
-            let numbers = numbers.filter(|_| call.led_topic(name, Action::Consume).is_ok());
+            let numbers = numbers.filter(|_| call.led_topic(name, Need::Read).is_ok());
             let mut unknown = Vec::new();
             for FetchPartition { index, .. } in partitions {
                 let number = numbers.and_then(|numbers| numbers.get(index));
@@ -87,7 +87,8 @@ impl Watched {
             }
         }
 
-        let mut found = call.consumed_partitions(&missing, |&(_, index)| index).await.into_iter();
+        let mut found =
+            call.consumed_partitions(&missing, Need::Read, |&(_, index)| index).await.into_iter();
         for (name, unknown) in &missing {
             for (&(position, index), log) in unknown.iter().zip(found.by_ref()) {
                 logs[position] = Some(log.map(|log| self.insert(name, index, log)));

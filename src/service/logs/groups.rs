@@ -13,15 +13,21 @@ const MAX_PAGE_GROUPS: u64 = 1000;
 
 /// A caller's permissions.
 pub(crate) trait GroupAccess: Send + Sync + 'static {
+    /// Whether the caller may change the group's offsets as cursors.
     fn may_use_group(&self, group: &str) -> bool;
 
-    fn may_consume(&self, topic: &LogName) -> bool;
+    fn may_list_group(&self, group: &str) -> bool;
+
+    /// Whether the caller may also see the group's topics and lag.
+    fn may_see_group(&self, group: &str) -> bool;
+
+    fn may_see_offsets(&self, topic: &LogName) -> bool;
 
     fn may_release_holds(&self, log: &LogName) -> bool;
 }
 
 impl Logs {
-    /// A page of the groups that the caller may use, and the name after which the next page begins.
+    /// A page of the groups that the caller may list, and the name after which the next page begins.
     pub(crate) async fn list_groups(
         &self,
         after: String,
@@ -32,17 +38,23 @@ impl Logs {
         let catalog = self.backend.read_barrier().await?;
         self.query_table(move |table| {
             let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
-            let is_visible = |topic: &LogName| caller.may_consume(topic);
+            let is_visible = |topic: &LogName| caller.may_see_offsets(topic);
             let mut reader = GroupReader::new(&catalog, &offsets_of, &is_visible);
-            let mut names = catalog.group_names(&after).filter(|name| caller.may_use_group(name));
-            let groups = Vec::from_iter(names.by_ref().take(limit).map(|it| reader.summary(it)));
+            let is_never_visible = |_: &LogName| false;
+            let mut without_topics = GroupReader::new(&catalog, &offsets_of, &is_never_visible);
+            let summary = |name: &str| match caller.may_see_group(name) {
+                true => reader.summary(name),
+                false => without_topics.summary(name),
+            };
+            let mut names = catalog.group_names(&after).filter(|name| caller.may_list_group(name));
+            let groups = Vec::from_iter(names.by_ref().take(limit).map(summary));
             let next_after = names.next().and(groups.last()).map(|last| last.name.clone());
             Ok((groups, next_after))
         })
         .await
     }
 
-    /// A group, with the topics that the caller may consume.
+    /// A group, with the topics whose offsets the caller may see.
     pub(crate) async fn describe_group(
         &self,
         name: String,
@@ -51,7 +63,7 @@ impl Logs {
         let catalog = self.backend.read_barrier().await?;
         self.query_table(move |table| {
             let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
-            let is_visible = |topic: &LogName| caller.may_consume(topic);
+            let is_visible = |topic: &LogName| caller.may_see_offsets(topic);
             Ok(GroupReader::new(&catalog, &offsets_of, &is_visible).status(&name)?)
         })
         .await

@@ -52,7 +52,7 @@ pub(super) struct LogSetArgs {
     #[arg(long, env = "PROGLOG_COMPATIBLE_WITH", value_name = "VERSION")]
     #[arg(value_parser = Release::OLDER.map(Release::name))]
     #[arg(help_heading = "Upgrades")]
-    compatible_with: Option<String>,
+    pub(super) compatible_with: Option<String>,
 }
 
 /// Parses a timeout that Kafka's protocol can express: a positive number of milliseconds that fits into 31 bits.

@@ -13,8 +13,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::client::identity_provider::{as_url, keys_at};
 use crate::security::tls::{IdentityFiles, ServerTls, TlsFiles};
 use crate::security::{
-    AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, ProviderKeys, TokenConfig,
-    Users, Verifier,
+    AccessList, AccessListConfig, AclLimits, DEFAULT_LEEWAY, Guard, GuardConfig, ProviderKeys,
+    TokenConfig, Users, Verifier,
 };
 use crate::server::Protection;
 use crate::service::vitals::Safeguards;
@@ -147,8 +147,12 @@ impl SecurityArgs {
     }
 
     /// Loads the files of certificates, keys, users and policies. An ACL needs callers that can authenticate, or a
-    /// Kafka listener for anonymous ones.
-    pub(super) fn load(&self, admits_anonymous: bool) -> Result<Protection, Failure> {
+    /// Kafka listener for anonymous ones. With `may_roll_back`, older versions have to accept its policy, too.
+    pub(super) fn load(
+        &self,
+        admits_anonymous: bool,
+        may_roll_back: bool,
+    ) -> Result<Protection, Failure> {
         self.check_pairs()?;
         if self.acl_policy_file.is_some() && !self.knows_callers() && !admits_anonymous {
             let message =
@@ -159,7 +163,7 @@ impl SecurityArgs {
         }
         let mut guard = Guard::new(GuardConfig {
             verifier: self.verifier()?,
-            access_list: self.access_list()?,
+            access_list: self.access_list(may_roll_back)?,
             log_name: self.log_name.clone(),
             has_client_ca: self.tls_client_ca.is_some(),
         });
@@ -217,10 +221,11 @@ impl SecurityArgs {
         self.acl_model_file.is_some()
     }
 
-    fn access_list(&self) -> Result<Option<AccessList>, Failure> {
+    fn access_list(&self, may_roll_back: bool) -> Result<Option<AccessList>, Failure> {
         let Some(policy_file) = self.acl_policy_file.clone() else { return Ok(None) };
         let config = AccessListConfig { policy_file, model_file: self.acl_model_file.clone() };
-        AccessList::open(config).map(Some).map_err(|error| unusable("acl", &error))
+        let limits = AclLimits { forbids_describe: may_roll_back };
+        AccessList::open_within(config, limits).map(Some).map_err(|error| unusable("acl", &error))
     }
 }
 
@@ -269,7 +274,7 @@ mod tests {
         ] {
             let security = parse(words);
             assert!(!security.is_protected(), "{words}");
-            let failure = security.load(false).expect_err(words);
+            let failure = security.load(false, false).expect_err(words);
             assert!(failure.message.ends_with(&format!(" needs {missing}")), "{failure}");
         }
         assert!(parse("--tls-cert a --tls-key b --token-key k").is_protected());
@@ -279,8 +284,9 @@ mod tests {
 
     #[test]
     fn a_url_of_keys_needs_an_issuer_and_an_audience() {
-        let load =
-            |more: &str| parse(&format!("--token-key http://127.0.0.1:1 {more}")).load(false);
+        let load = |more: &str| {
+            parse(&format!("--token-key http://127.0.0.1:1 {more}")).load(false, false)
+        };
         for half in ["--token-issuer a", "--token-audience a"] {
             let failure = load(half).expect_err(half);
             assert!(failure.message.contains("needs --token-issuer and --token-audience"));

@@ -136,11 +136,11 @@ proptest! {
         // Each rule is asked about, too: as it is, and for another log.
         let matching = policy.iter().flat_map(|&(rule, _)| [rule, (rule.0, "other", rule.2)]);
         for (subject, log, action) in matching.chain(others) {
-            let decision = rules.decide(subject, log, action);
+            let decision = rules.decide(subject, log, action.into());
             let request = (subject, log, action);
             prop_assert_eq!(decision.allowed, casbin.allows(request), "{:?}", request);
             // This time a custom model's verdicts come from the cache.
-            prop_assert_eq!(rules.allows(subject, log, action), decision.allowed);
+            prop_assert_eq!(rules.allows(subject, log, action.into()), decision.allowed);
             if let Some(rule) = decision.rule.filter(|_| has_index) {
                 let object = if enforce(&casbin.plain, request) { log } else { ANY_LOG };
                 prop_assert_eq!(&rule.text, &format!("p, {subject}, {object}, {action}"));

@@ -8,7 +8,7 @@ use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::Query;
 use super::json_body;
-use crate::server::admission::Action;
+use crate::server::admission::{Action, Need};
 use crate::service::{BucketAction, BucketStatus};
 
 /// Show the state of the bucket
@@ -45,7 +45,7 @@ pub(super) async fn bucket_status(context: Context, request: Request) -> Result<
     ),
 )]
 pub(super) async fn flush_bucket(context: Context, request: Request) -> Result<Response, Problem> {
-    context.caller.require_for_all(Action::Admin)?;
+    context.caller.require_for_all(Need::InFile(Action::Admin))?;
     json_body::read(&context, request, &[]).await?;
     ask(&context, BucketAction::Flush).await
 }

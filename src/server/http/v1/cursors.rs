@@ -14,9 +14,12 @@ use super::super::query::{Query, number};
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::{Cursor, CursorUpdate, Expected, LogName, Offset};
-use crate::server::admission::Action;
+use crate::server::admission::{Action, Need};
 use crate::service::audit::Event;
 use crate::text::catalog_json::CursorDocument;
+
+const CURSORS: Need = Need::InFile(Action::Consume);
+const HOLDS: Need = Need::InFile(Action::Admin);
 
 const EXPECT: &str = "expect_offset";
 const SET_BODY: &str = r#"one JSON object, such as {"offset":7}"#;
@@ -98,7 +101,7 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
     let (body, query) = json_body::read(&context, request, &[EXPECT]).await?;
     let SetCursor { offset, note, hold } = json_body::parse(&body, SET_BODY)?;
     if hold == Some(true) {
-        context.caller.require(context.name(), Action::Admin)?;
+        context.caller.require(context.name(), HOLDS)?;
     }
     let name = name?;
     let expected = expected(&query)?;
@@ -113,7 +116,7 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
         require_for_holds(&context, vec![(context.name(), &*name)]).await?;
     }
 
-    let is_foreign = !context.caller.may_see_group(&name);
+    let is_foreign = !context.caller.may_in_group(&name, CURSORS);
     let keeps_offset = offset.is_none() && expected == Expected::Any;
     let mut n_retries = if keeps_offset { Cursor::MAX_RETRIES } else { 0 };
     loop {
@@ -179,7 +182,7 @@ pub(super) async fn delete_cursor(
 async fn require_group(context: &Context, cursor: &str) -> Result<(), Problem> {
     let cursors = vec![(context.name(), cursor)];
     let group = context.app.logs.set()?.forbidden_group(cursors, &context.caller).await?;
-    Ok(group.map_or(Ok(()), |group| context.caller.require_group(group))?)
+    Ok(group.map_or(Ok(()), |group| context.caller.require_group(group, CURSORS))?)
 }
 
 /// Checks the permission to release the holds of these cursors, if they have any.
@@ -188,7 +191,7 @@ pub(super) async fn require_for_holds(
     cursors: Vec<(&LogName, &str)>,
 ) -> Result<(), Problem> {
     let log = context.app.logs.set()?.forbidden_hold(cursors, &context.caller).await?;
-    Ok(log.map_or(Ok(()), |log| context.caller.require(log, Action::Admin))?)
+    Ok(log.map_or(Ok(()), |log| context.caller.require(log, HOLDS))?)
 }
 
 fn cursor_name(request: &Request) -> Result<String, RequestError> {

@@ -6,7 +6,7 @@ use super::super::context::Context;
 use super::super::query::{Query, truth};
 use super::super::request_error::RequestError;
 use crate::decoding::{Embedding, Style};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::service::Decoder;
 
 /// `None` unless the request asks for decoded records. The parameters of the style imply `decode=true`.
@@ -22,7 +22,7 @@ pub(super) fn decoder(context: &Context, query: &Query) -> Result<Option<Decoder
     Ok(Some(Decoder {
         schemas: Arc::clone(&context.app.schemas),
         log: context.name().clone(),
-        may_consume: Arc::new(move |log| caller.may(log, Action::Consume)),
+        may_consume: Arc::new(move |log| caller.may(log, Need::Read)),
         style,
         embedding,
     }))

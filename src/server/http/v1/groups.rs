@@ -15,7 +15,7 @@ use super::super::request_error::RequestError;
 use super::cursors::require_for_holds;
 use super::json_body;
 use crate::log::ResetOptions;
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::service::audit::Event;
 use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
 use crate::text::offset_spec::OffsetSpec;
@@ -51,7 +51,7 @@ pub(in crate::server::http) struct ResetGroup {
 
 /// List the consumer groups
 ///
-/// Shows those for which the caller has the permission `consume` on `group:NAME`.
+/// Shows those for which the caller has the permission `consume` or `describe` on `group:NAME`.
 #[utoipa::path(
     method(get, head),
     path = "/v1/groups",
@@ -76,7 +76,7 @@ pub(super) async fn list_groups(context: Context, request: Request) -> Result<Re
 
 /// Describe a consumer group
 ///
-/// Needs the permission `consume` on `group:NAME`.
+/// Needs the permission `consume` or `describe` on `group:NAME`.
 #[utoipa::path(
     method(get, head),
     path = "/v1/groups/{group}",
@@ -88,7 +88,7 @@ pub(super) async fn list_groups(context: Context, request: Request) -> Result<Re
     ),
 )]
 pub(super) async fn get_group(context: Context, request: Request) -> Result<Response, Problem> {
-    let name = permitted_name(&context, &request)?;
+    let name = permitted_name(&context, &request, Need::SeeGroup)?;
     Query::of(&request, &[])?;
     let group = context.app.logs.set()?.describe_group(name, context.caller.clone()).await?;
     Ok(document(&GroupDocument::from(group))?)
@@ -115,7 +115,7 @@ pub(super) async fn get_group(context: Context, request: Request) -> Result<Resp
     ),
 )]
 pub(super) async fn reset_group(context: Context, request: Request) -> Result<Response, Problem> {
-    let name = permitted_name(&context, &request);
+    let name = permitted_name(&context, &request, Need::UseGroup);
     let body = json_body::read(&context, request, &[]).await;
     let name = name?;
     let ResetGroup { topic, to, partition, dry_run, force } =
@@ -123,7 +123,7 @@ pub(super) async fn reset_group(context: Context, request: Request) -> Result<Re
     let to = reset_to(&OffsetSpec::parse(&to), &to)
         .map_err(|reason| RequestError::Malformed { reason, expected: RESET_BODY })?;
     let topic = context.app.admission.log_name(&topic)?;
-    context.caller.require(&topic, Action::Consume)?;
+    context.caller.require(&topic, Need::Read)?;
     let options = ResetOptions { to, partition, dry_run, force };
     let reset = context.app.logs.set()?.reset_group(&name, &topic, options);
     let reset = context.actor().record_reset(&name, &topic, options, reset).await?;
@@ -153,12 +153,13 @@ pub(super) async fn delete_group(
     context: Context,
     request: Request,
 ) -> Result<StatusCode, Problem> {
-    let name = permitted_name(&context, &request)?;
+    let name = permitted_name(&context, &request, Need::DeleteGroup)?;
     let query = Query::of(&request, &["topic", "force"])?;
     let force = query.get("force", truth)?.unwrap_or_default();
+    context.caller.require_group_deletion(&name, force)?;
     if let Some(topic) = query.get("topic", |topic| Ok(topic.to_owned()))? {
         let topic = context.app.admission.log_name(&topic)?;
-        context.caller.require(&topic, Action::Consume)?;
+        context.caller.require(&topic, Need::Read)?;
         let mut found = context.app.logs.set()?.logs_of_group(&name).await?;
         found.retain(|(log, _)| topic.covers(log));
         let cursors = found.iter().map(|(log, _)| (log, &*name)).collect();
@@ -177,12 +178,12 @@ pub(super) async fn delete_group(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The name in the path, if the caller may use that group.
+/// The name in the path, if the caller may do this with that group.
 #[allow(clippy::result_large_err, reason = "the handlers return this error as it is")]
-fn permitted_name(context: &Context, request: &Request) -> Result<String, Problem> {
+fn permitted_name(context: &Context, request: &Request, need: Need) -> Result<String, Problem> {
     let name = percent_decode_str(request.uri().path().split('/').nth(3).unwrap_or_default());
     let bad = |_| RequestError::BadParameter { name: "group", reason: "is not UTF-8".to_owned() };
     let name = name.decode_utf8().map_err(bad)?;
-    context.caller.require_group(&name)?;
+    context.caller.require_group(&name, need)?;
     Ok(name.into_owned())
 }

@@ -4,25 +4,30 @@ use super::{
     about, append, bucket, cursors, groups, list, logs, servers, single, topic_append, topic_list,
     topics, truncate,
 };
-use crate::server::admission::{Access, Action};
+use crate::server::admission::{Access, Action, Need};
 use crate::server::http::resource::Resource;
 
-const PRODUCE: Access = Access::Needs(Action::Produce);
-const CONSUME: Access = Access::Needs(Action::Consume);
-const ADMIN: Access = Access::Needs(Action::Admin);
+const APPEND: Access = Access::Needs(Need::Append);
+const READ: Access = Access::Needs(Need::Read);
+const SEE: Access = Access::Needs(Need::SeeOffsets);
+const CREATE: Access = Access::Needs(Need::CreateTopic);
+const CHANGE: Access = Access::Needs(Need::ChangeTopic);
+const DELETE: Access = Access::Needs(Need::DeleteTopic);
+const TRUNCATE: Access = Access::Needs(Need::Truncate);
+const CURSORS: Access = Access::Needs(Need::InFile(Action::Consume));
 
 /// The routes of this version. The default log and named ones have the same handlers.
 pub(in crate::server::http) fn resources() -> Vec<Resource> {
     let records = |at: Resource| {
-        at.with(append::__path_append, append::append, PRODUCE).with(
+        at.with(append::__path_append, append::append, APPEND).with(
             list::__path_list,
             list::list,
-            CONSUME,
+            READ,
         )
     };
-    let single = |at: Resource| at.with(single::__path_single, single::single, CONSUME);
-    let about = |at: Resource| at.with(about::__path_about, about::about, CONSUME);
-    let truncate = |at: Resource| at.with(truncate::__path_truncate, truncate::truncate, ADMIN);
+    let single = |at: Resource| at.with(single::__path_single, single::single, READ);
+    let about = |at: Resource| at.with(about::__path_about, about::about, SEE);
+    let truncate = |at: Resource| at.with(truncate::__path_truncate, truncate::truncate, TRUNCATE);
     let [bucket_status, bucket_flush] = of_bucket();
     vec![
         records(Resource::at("/v1/records")),
@@ -34,9 +39,9 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         bucket_flush,
         Resource::at("/v1/logs").with(logs::__path_list_logs, logs::list_logs, Access::Known),
         about(Resource::at("/v1/logs/{log}"))
-            .with(logs::__path_create_log, logs::create_log, ADMIN)
-            .with(logs::__path_configure_log, logs::configure_log, ADMIN)
-            .with(logs::__path_delete_log, logs::delete_log, ADMIN),
+            .with(logs::__path_create_log, logs::create_log, CREATE)
+            .with(logs::__path_configure_log, logs::configure_log, CHANGE)
+            .with(logs::__path_delete_log, logs::delete_log, DELETE),
         records(Resource::at("/v1/logs/{log}/records")),
         single(Resource::at("/v1/logs/{log}/records/{offset}")),
         truncate(Resource::at("/v1/logs/{log}/truncate")),
@@ -47,26 +52,26 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         ),
         Resource::at("/v1/topics/{topic}")
             .with(topics::__path_get_topic, topics::get_topic, Access::PerLog)
-            .with(topics::__path_create_topic, topics::create_topic, ADMIN)
-            .with(topics::__path_configure_topic, topics::configure_topic, ADMIN)
-            .with(topics::__path_delete_topic, topics::delete_topic, ADMIN),
+            .with(topics::__path_create_topic, topics::create_topic, CREATE)
+            .with(topics::__path_configure_topic, topics::configure_topic, CHANGE)
+            .with(topics::__path_delete_topic, topics::delete_topic, DELETE),
         Resource::at("/v1/topics/{topic}/records")
-            .with(topic_append::__path_append_to_topic, topic_append::append_to_topic, PRODUCE)
-            .with(topic_list::__path_read_topic, topic_list::read_topic, CONSUME),
+            .with(topic_append::__path_append_to_topic, topic_append::append_to_topic, APPEND)
+            .with(topic_list::__path_read_topic, topic_list::read_topic, READ),
         Resource::at("/v1/topics/{topic}/truncate").with(
             truncate::__path_truncate_topic,
             truncate::truncate_topic,
-            ADMIN,
+            TRUNCATE,
         ),
         Resource::at("/v1/logs/{log}/cursors").with(
             cursors::__path_list_cursors,
             cursors::list_cursors,
-            CONSUME,
+            CURSORS,
         ),
         Resource::at("/v1/logs/{log}/cursors/{cursor}")
-            .with(cursors::__path_get_cursor, cursors::get_cursor, CONSUME)
-            .with(cursors::__path_set_cursor, cursors::set_cursor, CONSUME)
-            .with(cursors::__path_delete_cursor, cursors::delete_cursor, CONSUME),
+            .with(cursors::__path_get_cursor, cursors::get_cursor, CURSORS)
+            .with(cursors::__path_set_cursor, cursors::set_cursor, CURSORS)
+            .with(cursors::__path_delete_cursor, cursors::delete_cursor, CURSORS),
         Resource::at("/v1/groups").with(
             groups::__path_list_groups,
             groups::list_groups,
@@ -84,7 +89,7 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
 }
 
 fn of_bucket() -> [Resource; 2] {
-    let metrics = Access::Needs(Action::Metrics);
+    let metrics = Access::Needs(Need::InFile(Action::Metrics));
     [
         Resource::at("/v1/bucket").with(
             bucket::__path_bucket_status,

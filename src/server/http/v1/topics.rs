@@ -13,7 +13,7 @@ use super::super::query::Query;
 use super::json_body;
 use super::logs::PageQuery;
 use crate::log::{TopicAction, TopicChange, TopicSummary};
-use crate::server::admission::{Caller, Denial};
+use crate::server::admission::{Caller, Denial, Need};
 use crate::service::ServiceError;
 use crate::service::audit::Event;
 use crate::text::settings_json::TopicSettings;
@@ -78,7 +78,7 @@ pub(super) async fn list_topics(context: Context, request: Request) -> Result<Re
 pub(super) async fn get_topic(context: Context, request: Request) -> Result<Response, Problem> {
     let Context { app, caller, .. } = context;
     let name = app.admission.log_name(&context::log_name(&request).unwrap_or_default())?;
-    caller.require_any(&name).map_err(Denial::from)?;
+    caller.require(&name, Need::SeeTopic).map_err(Denial::from)?;
     Query::of(&request, &[])?;
     Ok(whole(&app.logs.set()?.topic_with_size_limits(&name).await?, &caller)?)
 }
@@ -134,6 +134,7 @@ pub(super) async fn configure_topic(
 ) -> Result<Response, Problem> {
     let body = json_body::read(&context, request, &[]).await?.0;
     let body = json_body::parse::<TopicSettings>(&body, SETTINGS)?;
+    context.caller.require_change(context.name(), body.partitions, body.change())?;
     let action = TopicAction::Configure { n_partitions: body.partitions, settings: body.change() };
     let change = TopicChange::new(context.name(), action);
     let event = Event::of_topic_change(&change);

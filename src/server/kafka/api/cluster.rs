@@ -6,7 +6,7 @@ use super::metadata::NO_OPERATIONS;
 use super::nodes::Nodes;
 use super::operations;
 use crate::log::LogName;
-use crate::server::admission::Action;
+use crate::server::admission::{Action, Need};
 use crate::server::kafka::call::{Call, partition_entry, partitions, topics};
 use crate::service::DiskUse;
 use crate::wire::kafka::error_code::{self as code, Failure};
@@ -77,7 +77,8 @@ async fn measure(
         }
     }
     let names = logs.iter().map(|log| &log.name);
-    let visible = BTreeSet::from_iter(names.filter(|name| call.caller.may_see(name)).cloned());
+    let visible =
+        BTreeSet::from_iter(names.filter(|name| call.caller.may(name, Need::SeeSize)).cloned());
     let mut sizes = Sizes::new();
     for log in call.set.list(None, usize::MAX, move |name| visible.contains(name)).await? {
         let of_topic = sizes.entry(log.name.topic().to_owned()).or_default();
@@ -86,7 +87,8 @@ async fn measure(
     // The other interfaces show the disk's size and free space only in the metrics, so this needs the same permission.
     let default = LogName::default();
     let log = call.set.handle(&default, None).await.ok();
-    let disk =
-        log.filter(|_| call.caller.may(&default, Action::Metrics)).and_then(|it| it.info().disk);
+    let disk = log
+        .filter(|_| call.caller.may(&default, Need::InFile(Action::Metrics)))
+        .and_then(|it| it.info().disk);
     Ok((sizes, disk))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::nodes::Nodes;
 use super::topics::apply;
 use crate::log::{DefinitionChange, LogEntry, LogName, SettingsChange, TopicAction, TopicChange};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_controller;
 use crate::service::kafka_settings::shown_settings::{Config, DEFAULT};
@@ -34,7 +34,7 @@ pub(super) async fn describe(
 
     let of_topic = |name: &str| {
         let catalog = catalog.as_ref().map_err(Failure::clone)?;
-        let topic = call.visible_topic(name)?;
+        let topic = call.topic(name, Need::SeeSettings)?;
         if catalog.is_restoring(&topic) {
             return Err(code::UNKNOWN_TOPIC_OR_PARTITION.because(code::BEING_RESTORED));
         }
@@ -117,7 +117,7 @@ pub(super) async fn alter(
                 return Err(code::INVALID_REQUEST.because(reason));
             }
 
-            let topic = call.existing_topic(name, Action::Admin)?;
+            let topic = call.existing_topic(name, Need::Configure)?;
             let own = first_log(call, &topic).await?;
             let accepted = match is_incremental {
                 true => table.accept(configs, Some(&own))?,

@@ -5,10 +5,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::membership::{ask, member_metadata, new_member_id};
-use super::metadata::NO_OPERATIONS;
+use super::operations;
 use super::patterns::matching_topics;
 use super::topic_ids::{first_log_of, id_of_log};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::groups::any::AnyGroup;
 use crate::server::kafka::groups::assignors::{RANGE, UNIFORM};
@@ -76,7 +76,7 @@ pub(super) async fn heartbeat(
 
 async fn send(call: &Call<'_>, group: &str, request: ConsumerHeartbeat) -> Result<Reply, Failure> {
     check(call, &request)?;
-    call.check_group(group)?;
+    call.check_group(group, Need::UseGroup)?;
     let ConsumerHeartbeat { member, epoch, rebalance_timeout_ms, .. } = request;
 
     let due =
@@ -148,16 +148,10 @@ fn check(call: &Call<'_>, request: &ConsumerHeartbeat) -> Result<(), Failure> {
     Err(code::INVALID_REQUEST.because(problem))
 }
 
-/// Checks that the caller may consume these topics. A name that no topic can have is left out.
+/// Checks that the caller may subscribe to these topics. A name that no topic can have is left out.
 fn permitted(call: &Call<'_>, mut names: Vec<String>) -> Result<TopicNames, Failure> {
     names.retain(|name| call.topic_name(name).is_ok());
-    names.into_iter().map(|name| call.topic(&name, Action::Consume).map(|_| name)).collect()
-}
-
-/// A group's "authorized operations". One permission allows reading, deleting and describing it.
-pub(super) fn operations(call: &Call<'_>, group: &str, is_wanted: bool) -> i32 {
-    const READ_DELETE_DESCRIBE: i32 = 1 << 3 | 1 << 6 | 1 << 8;
-    if is_wanted && call.caller.may_see_group(group) { READ_DELETE_DESCRIBE } else { NO_OPERATIONS }
+    names.into_iter().map(|name| call.topic(&name, Need::Subscribe).map(|_| name)).collect()
 }
 
 /// Removes the topics that the caller may not know of.
@@ -176,9 +170,9 @@ pub(super) async fn describe(
     let catalog = call.catalog().await.ok()?;
     out.throttle(0).count(groups.names.len());
     for name in groups.names {
-        let operations = operations(call, &name, groups.with_operations);
+        let operations = operations::of_group(call, &name, groups.with_operations);
         let described = async {
-            call.check_group(&name)?;
+            call.check_group(&name, Need::SeeGroup)?;
             let found = call.broker.groups.inspect(&name, &catalog, |group| match group {
                 AnyGroup::Classic(_) => None,
                 AnyGroup::Consumer(group) => Some(group.describe()),

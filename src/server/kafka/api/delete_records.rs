@@ -6,7 +6,7 @@ use std::ops::Range;
 use futures_util::{StreamExt, stream};
 
 use crate::log::{LogName, Offset};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::service::audit::Event;
 use crate::service::kafka_settings::cleanup_policy::CleanupPolicy;
@@ -58,7 +58,7 @@ async fn delete_in_partition(
 /// Checks that records may be deleted from a topic. As in Kafka, they may not if its policy is only `compact`. Such a
 /// topic holds the latest value of each key, all of which a tool's "clear messages" button would wipe out.
 async fn truncatable_topic(call: &Call<'_>, name: &str) -> Result<LogName, Failure> {
-    let topic = call.led_topic(name, Action::Admin)?;
+    let topic = call.led_topic(name, Need::Truncate)?;
     let catalog = call.catalog().await?;
     if catalog.get(&topic).is_ok_and(|log| !CleanupPolicy::of(&log.settings).delete) {
         return Err(code::POLICY_VIOLATION.because(

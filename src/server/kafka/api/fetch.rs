@@ -36,7 +36,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use self::attempt::{Attempt, Partition};
 use super::topic_ids::with_names;
 use crate::log::{BatchCodec, Catalog, LogName, Offset, StoredFeature};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::fetch_session::FetchSession;
 use crate::server::kafka::partition_read::Found;
@@ -196,9 +196,9 @@ fn check_topics(
     let catalog = call.set.backend.cached_catalog();
     Vec::from_iter(topics.iter().map(|(name, _)| {
         let topic = call.topic_name(name).ok();
-        let Some(topic) = topic.filter(|topic| call.caller.may(topic, Action::Consume)) else {
+        let Some(topic) = topic.filter(|topic| call.caller.may(topic, Need::Read)) else {
             return Err(code::TOPIC_AUTHORIZATION_FAILED
-                .because("the permission `consume` was revoked while the fetch waited"));
+                .because("the permission to read the topic was revoked while the fetch waited"));
         };
         if !is_leader {
             return Err(code::NOT_LEADER_OR_FOLLOWER.into());

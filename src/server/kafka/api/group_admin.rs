@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::consumer_groups::{operations, visible_part};
+use super::consumer_groups::visible_part;
 use super::offsets::check_none_pending;
+use super::operations;
 use crate::log::{CONSUMER, Catalog, GroupProtocol, OffsetUpdate};
-use crate::server::admission::Action;
+use crate::server::admission::{Action, Need};
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::groups::any::{AnyGroup, Listing};
@@ -31,8 +32,8 @@ pub(super) async fn describe(
     let catalog = call.catalog().await.ok()?;
     out.throttle(1).count(groups.names.len());
     for name in groups.names {
-        let operations = operations(call, &name, groups.with_operations);
-        if let failed @ Err(_) = call.check_group(&name) {
+        let operations = operations::of_group(call, &name, groups.with_operations);
+        if let failed @ Err(_) = call.check_group(&name, Need::SeeGroup) {
             out.outcome(Resource::Group(&name), &failed)
                 .string(&name)
                 .string("")
@@ -126,7 +127,8 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
         let mut kinds = BTreeSet::from_iter(groups.values().map(|it| (it.state, it.group_type)));
         kinds.retain(|(state, kind)| admits(&filter.states, state) && admits(&filter.types, kind));
         groups.retain(|name, it| {
-            kinds.contains(&(it.state, it.group_type)) && call.caller.may_see_group(name)
+            kinds.contains(&(it.state, it.group_type))
+                && call.caller.may_in_group(name, Need::ListGroup)
         });
         Ok::<_, Failure>(groups)
     };
@@ -157,7 +159,7 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
 /// Deletes a group's offsets. This is done as a commit from outside the group, so it succeeds only while the group has
 /// no members.
 async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
-    call.check_group(group)?;
+    call.check_group(group, Need::DeleteGroup)?;
     let claim = (&Membership { generation: -1, ..Membership::default() }, &Vec::new());
     match call.broker.groups.commit(group, Some(claim), |_| deletion(call, group)).await {
         Err(failure) if failure.code == code::UNKNOWN_MEMBER_ID => {
@@ -179,10 +181,10 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Fai
     check_none_pending(&catalog, group)?;
     let (allowed, others): (Vec<_>, Vec<_>) = catalog
         .logs_with_cursor(group)
-        .partition(|log| call.caller.may(&log.name, Action::Consume));
+        .partition(|log| call.caller.may(&log.name, Need::InFile(Action::Consume)));
     let mut needed =
         others.iter().filter(|log| allowed.is_empty() || catalog.is_group_offset(&log.name, group));
-    if needed.any(|log| call.caller.require(&log.name, Action::Consume).is_err()) {
+    if needed.any(|log| call.caller.require(&log.name, Need::InFile(Action::Consume)).is_err()) {
         return Err(code::GROUP_AUTHORIZATION_FAILED
             .because("deleting a group needs the permission `consume` on all its topics"));
     }
@@ -190,7 +192,7 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Fai
         return Err(code::GROUP_ID_NOT_FOUND.into());
     }
     let mut held = allowed.iter().filter(|log| log.is_held_by(group));
-    if held.any(|log| call.caller.require(&log.name, Action::Admin).is_err()) {
+    if held.any(|log| call.caller.require(&log.name, Need::InFile(Action::Admin)).is_err()) {
         return Err(code::GROUP_AUTHORIZATION_FAILED
             .because("deleting a group with a hold needs the permission `admin` on that topic"));
     }

@@ -4,6 +4,7 @@
 use std::ops::{ControlFlow, Range};
 
 use crate::log::{Offset, RecordRef};
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::blocking::spawn_blocking;
@@ -44,7 +45,7 @@ pub(super) async fn list(call: &Call<'_>, request: ListOffsets, out: &mut Writer
         .flat_map(|(name, partitions)| partitions.iter().map(move |(index, _)| (name, *index)));
     let repeated = repeated(keys);
     let logs = match &confirmed {
-        Ok(_) => call.consumed_partitions(&topics, |(index, _)| *index).await,
+        Ok(_) => call.consumed_partitions(&topics, Need::SeeOffsets, |(index, _)| *index).await,
         Err(failure) => {
             let partitions = topics.iter().flat_map(|(_, partitions)| partitions);
             partitions.map(|_| Err(failure.clone())).collect()

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::groups::any::AnyGroup;
 use crate::server::kafka::groups::coordinator::Waiter;
@@ -30,7 +31,7 @@ pub(super) async fn ask(
     send: impl FnOnce(&mut AnyGroup<Waiter>, Room, Waiter) -> Result<(), Failure>,
 ) -> Result<Reply, Failure> {
     let (waiter, reply) = oneshot::channel();
-    call.check_group(group)?;
+    call.check_group(group, Need::UseGroup)?;
     call.broker.groups.change(group, |group, room| send(group, room, waiter)).await??;
     // If this node stops being the leader, it drops its groups, and with them the sender of this reply.
     match reply.await.map_err(|_| code::NOT_COORDINATOR)? {
@@ -156,7 +157,7 @@ pub(super) async fn sync(
 pub(super) async fn heartbeat(call: &Call<'_>, claim: &Membership, out: &mut Writer) {
     let group = &claim.group;
     let renewed = async {
-        call.check_group(group)?;
+        call.check_group(group, Need::UseGroup)?;
         call.broker
             .groups
             .with(group, |group| group.heartbeat(claim, Instant::now()))
@@ -175,7 +176,7 @@ pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], ou
         )
     };
     let left = async move {
-        call.check_group(group)?;
+        call.check_group(group, Need::UseGroup)?;
         call.broker.groups.change(group, leave_all).await
     };
     let left = left.await;

@@ -7,7 +7,7 @@ use super::operations;
 use super::topic_ids::{TopicIds, topic_id};
 use super::topics::apply;
 use crate::log::{Catalog, LogName, LogSettings, TopicAction, TopicChange};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource, partitions, topics};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{TopicRef, WantedOperations};
@@ -154,7 +154,7 @@ async fn find_or_create(
     name: &str,
     may_create: bool,
 ) -> Result<Found, Failure> {
-    let topic = call.visible_topic(name)?;
+    let topic = call.topic(name, Need::SeeTopic)?;
     let unknown = code::UNKNOWN_TOPIC_OR_PARTITION;
     match existing(catalog, &topic) {
         found if found.is_ok() || !may_create => found.map(Found::Existing),
@@ -162,7 +162,7 @@ async fn find_or_create(
         _ if !call.broker.topics.auto_create => {
             Err(unknown.because("it isn't created, because of --no-kafka-auto-create"))
         }
-        _ if !call.caller.may(&topic, Action::Produce) => Err(unknown
+        _ if !call.caller.may(&topic, Need::CreateByProducing) => Err(unknown
             .because("the topic doesn't exist, and creating it needs the permission `produce`")),
         // `LEADER_NOT_AVAILABLE` makes the client ask again, and by then another client may have created the topic.
         _ => create(call, topic).await.map_err(|failure| match failure.code {
@@ -190,13 +190,16 @@ fn check_key<'a>(
     const GROUP: i8 = 0;
     const TRANSACTION: i8 = 1;
     match key_type {
-        GROUP => (Resource::Group(key), call.check_group(key)),
+        GROUP => (Resource::Group(key), call.check_group(key, Need::SeeGroup)),
         // An older node must not be named, because it would reject the producer for good.
         TRANSACTION if !call.broker.offers_transactions() => {
             let reason = "transactions need a newer version of proglog on all nodes: upgrade them";
             (Resource::TransactionalId(key), Err(code::COORDINATOR_NOT_AVAILABLE.because(reason)))
         }
-        TRANSACTION => (Resource::TransactionalId(key), call.check_transactional_id(key)),
+        TRANSACTION => (
+            Resource::TransactionalId(key),
+            call.check_transactional_id(key, Need::FindTransaction),
+        ),
         _ => {
             let reason = "only consumer groups and transactions have coordinators";
             (Resource::Group(key), Err(code::INVALID_REQUEST.because(reason)))

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::log::{
     CONSUMER, Catalog, Cursor, CursorUpdate, LogEntry, LogName, Offset, OffsetUpdate,
 };
-use crate::server::admission::Action;
+use crate::server::admission::{Action, Need};
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
 use crate::server::kafka::groups::consumer::HeldTopics;
@@ -31,7 +31,7 @@ pub(super) async fn commit(
 ) {
     let mut checked = Vec::new();
     let committed = async {
-        call.check_group(&claim.group)?;
+        call.check_group(&claim.group, Need::UseGroup)?;
         let group = &claim.group;
         call.broker
             .groups
@@ -94,7 +94,7 @@ async fn change_for(
     let catalog = call.catalog().await.map_err(of_coordinator)?;
     let mut updates = BTreeMap::new();
     for (name, commits) in topics {
-        let topic = call.existing_topic(name, Action::Consume);
+        let topic = call.existing_topic(name, Need::Read);
         let topic = topic.and_then(|topic| held.check(name, &*catalog).map(|()| topic));
         for commit in commits {
             let prepared = async {
@@ -192,7 +192,7 @@ fn fetch_group(
     requires_stable: bool,
     out: &mut Writer,
 ) {
-    let allowed = call.check_group(group);
+    let allowed = call.check_group(group, Need::SeeGroup);
     let asked = asked.or_else(|| allowed.is_ok().then(|| committed(call, catalog, group)));
     // From version 2 on, a failure of the group is reported once, without partitions.
     let asked = asked.filter(|_| allowed.is_ok() || out.version < 2);
@@ -200,7 +200,7 @@ fn fetch_group(
 
     out.array(merged(asked.unwrap_or_default()), |out, (name, indexes)| {
         let topic = allowed.clone().and_then(|()| {
-            match call.topic(&name, Action::Consume) {
+            match call.topic(&name, Need::SeeOffsets) {
                 // As in Kafka, a topic that doesn't exist has no offsets, whatever its name is.
                 Err(failure) if failure.code == code::INVALID_TOPIC_EXCEPTION => Ok(None),
                 topic => topic.map(Some),
@@ -256,7 +256,7 @@ fn committed(call: &Call<'_>, catalog: &Catalog, group: &str) -> Topics<i32> {
         let indexes = Vec::from_iter(
             logs.filter(|(_, log)| log.group_offset(group).is_some()).map(|(index, _)| index),
         );
-        (!indexes.is_empty() && call.caller.may(topic, Action::Consume))
+        (!indexes.is_empty() && call.caller.may(topic, Need::SeeOffsets))
             .then(|| (topic.to_string(), indexes))
     });
     with_cursors.collect()
@@ -266,7 +266,7 @@ fn committed(call: &Call<'_>, catalog: &Catalog, group: &str) -> Topics<i32> {
 pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, out: &mut Writer) {
     let mut checked = Vec::new();
     let deleted = async {
-        call.check_group(group)?;
+        call.check_group(group, Need::DeleteGroup)?;
         call.broker
             .groups
             .commit(group, None, |_| deletions(call, group, topics, &mut checked))
@@ -312,14 +312,16 @@ async fn deletions(
     let consumed = stored.topics();
     let mut deletions = BTreeMap::new();
     for (name, indexes) in topics {
-        let topic = call.existing_topic(name, Action::Consume);
+        let topic = call.existing_topic(name, Need::Read);
         let delete = |index: &i32| {
             let log = partition_entry(&catalog, topic.as_ref().map_err(Failure::clone)?, *index);
             let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
             if consumed.contains(&**name) {
                 return Err(code::GROUP_SUBSCRIBED_TO_TOPIC.into());
             }
-            if log.is_held_by(group) && call.caller.require(&log.name, Action::Admin).is_err() {
+            if log.is_held_by(group)
+                && call.caller.require(&log.name, Need::InFile(Action::Admin)).is_err()
+            {
                 return Err(code::TOPIC_AUTHORIZATION_FAILED
                     .because("deleting an offset with a hold needs the permission `admin`"));
             }

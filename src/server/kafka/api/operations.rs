@@ -1,6 +1,7 @@
-//! The "authorized operations" of a topic or the cluster, from which admin tools learn what their user may do.
+//! The "authorized operations" of a topic, a group or the cluster, from which admin tools learn what their user may do.
 
-use crate::server::admission::Action;
+use super::metadata::NO_OPERATIONS;
+use crate::server::admission::Need;
 use crate::server::kafka::call::Call;
 
 /// The bits of Kafka's operations.
@@ -15,19 +16,34 @@ const DESCRIBE_CONFIGS: i32 = 1 << 10;
 const ALTER_CONFIGS: i32 = 1 << 11;
 const IDEMPOTENT_WRITE: i32 = 1 << 12;
 
+/// The need that each operation stands for.
+const OF_TOPIC: [(Need, i32); 8] = [
+    (Need::Read, READ),
+    (Need::Append, WRITE),
+    (Need::CreateTopic, CREATE),
+    (Need::Truncate, DELETE),
+    (Need::Grow, ALTER),
+    (Need::SeeTopic, DESCRIBE),
+    (Need::SeeSettings, DESCRIBE_CONFIGS),
+    (Need::Configure, ALTER_CONFIGS),
+];
+const OF_GROUP: [(Need, i32); 3] =
+    [(Need::UseGroup, READ), (Need::DeleteGroup, DELETE), (Need::SeeGroup, DESCRIBE)];
+
+fn bits(operations: &[(Need, i32)], is_met: impl Fn(Need) -> bool) -> i32 {
+    operations.iter().filter(|(need, _)| is_met(*need)).map(|(_, bit)| bit).sum()
+}
+
 pub(super) fn of_topic(call: &Call<'_>, name: &str) -> i32 {
     let Ok(topic) = call.topic_name(name) else { return 0 };
-    let mut operations = 0;
-    for (action, bits) in [
-        (Action::Consume, READ),
-        (Action::Produce, WRITE),
-        (Action::Admin, CREATE | DELETE | ALTER | ALTER_CONFIGS),
-    ] {
-        if call.caller.may(&topic, action) {
-            operations |= bits | DESCRIBE | DESCRIBE_CONFIGS;
-        }
+    bits(&OF_TOPIC, |need| call.caller.may(&topic, need))
+}
+
+pub(super) fn of_group(call: &Call<'_>, group: &str, is_wanted: bool) -> i32 {
+    if !is_wanted || !call.caller.may_in_group(group, Need::SeeGroup) {
+        return NO_OPERATIONS;
     }
-    operations
+    bits(&OF_GROUP, |need| call.caller.may_in_group(group, need))
 }
 
 /// An ACL has no rules for the cluster, so with one, only what everybody may do is listed.

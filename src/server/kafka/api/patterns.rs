@@ -2,7 +2,7 @@
 
 use regex::bytes::{Regex, RegexBuilder};
 
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, topics};
 use crate::server::kafka::groups::partitions::TopicNames;
 use crate::service::blocking::spawn_blocking;
@@ -12,7 +12,7 @@ use crate::wire::kafka::pattern::translate;
 /// The most memory that a compiled pattern may take.
 const MAX_COMPILED_BYTES: usize = 1 << 20;
 
-/// Returns the topics whose whole name matches, among those that the caller may consume.
+/// Returns the topics whose whole name matches, among those that the caller may subscribe to.
 pub(super) async fn matching_topics(call: &Call<'_>, pattern: &str) -> Result<TopicNames, Failure> {
     if pattern.is_empty() {
         return Ok(TopicNames::new());
@@ -23,7 +23,7 @@ pub(super) async fn matching_topics(call: &Call<'_>, pattern: &str) -> Result<To
     let search = move || {
         let regex = compile(&pattern)?;
         let matching = topics(&catalog).filter(|name| regex.is_match(name.as_str().as_bytes()));
-        let allowed = matching.filter(|name| caller.may(name, Action::Consume));
+        let allowed = matching.filter(|name| caller.may(name, Need::Subscribe));
         Ok(allowed.map(ToString::to_string).collect())
     };
     spawn_blocking(search).await.map_err(|_| code::COORDINATOR_NOT_AVAILABLE)?

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 
 use super::stored_batches;
 use crate::log::{Appended, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodecs};
 use crate::server::kafka::failure::without_producer_fenced;
@@ -104,14 +104,14 @@ pub(in crate::server::kafka) async fn submit(
     let mut may_continue = !unacknowledged.has_too_many_failures();
     let id = request.transactional_id.as_deref();
     let checked = match request.acks {
-        -1..=1 => id.map_or(Ok(()), |id| call.check_transactional_id(id)),
+        -1..=1 => id.map_or(Ok(()), |id| call.check_transactional_id(id, Need::UseTransaction)),
         _ => Err(code::INVALID_REQUIRED_ACKS.because("use acks=all, 1 or 0")),
     };
 
     let mut topics = Vec::with_capacity(request.topics.len());
     for (name, batches) in request.topics {
         let topic = checked.clone().and_then(|()| {
-            let topic = call.existing_topic(&name, Action::Produce)?;
+            let topic = call.existing_topic(&name, Need::Append)?;
             check_leader(call.set.backend.leading_term().is_some(), is_redirected)?;
             Ok(topic)
         });

@@ -6,7 +6,7 @@ use super::nodes::Nodes;
 use super::replicas::{count, different_numbers};
 use super::topics::apply;
 use crate::log::{DefinitionChange, LogName, SettingsChange, TopicAction, TopicChange};
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource, partition_entry};
 use crate::server::kafka::failure::of_controller;
 use crate::wire::kafka::error_code::{self as code, Failure};
@@ -45,7 +45,7 @@ async fn reassign_topic(
     partitions: &[Reassignment],
     nodes: &Nodes,
 ) -> Result<Vec<Result<u16, Failure>>, Failure> {
-    let topic = call.existing_topic(name, Action::Admin)?;
+    let topic = call.existing_topic(name, Need::Reassign)?;
     let catalog = call.catalog().await.map_err(of_controller)?;
     let check = |(index, replicas): &Reassignment| {
         partition_entry(&catalog, &topic, *index).ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use crate::log::{Catalog, LogEntry, LogId};
+use crate::log::{Catalog, LogEntry, LogId, LogName};
 use crate::server::kafka::call::Call;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
@@ -41,13 +41,21 @@ impl<'a> TopicIds<'a> {
     /// Returns the first partition of the topic with this id, if the caller may see the topic. If the request also
     /// gives a name, the name has to match.
     pub(super) fn find(&self, call: &Call<'_>, topic: &TopicRef) -> Result<&'a LogEntry, Failure> {
+        self.find_if(topic, |log| call.caller.may_see(log))
+    }
+
+    /// Like [`TopicIds::find`], for the topics that `is_known` accepts.
+    pub(super) fn find_if(
+        &self,
+        topic: &TopicRef,
+        is_known: impl Fn(&LogName) -> bool,
+    ) -> Result<&'a LogEntry, Failure> {
         let by_id = self.by_id.get_or_init(|| {
             let first = self.catalog.logs().filter(|log| log.name.partition_number() == 0);
             first.map(|log| (topic_id(log), log)).collect()
         });
         let found = by_id.get(&topic.id).filter(|log| {
-            call.caller.may_see(&log.name)
-                && (topic.name.is_empty() || topic.name == log.name.as_str())
+            is_known(&log.name) && (topic.name.is_empty() || topic.name == log.name.as_str())
         });
         found.copied().ok_or_else(|| code::UNKNOWN_TOPIC_ID.into())
     }

@@ -9,7 +9,7 @@ use crate::log::{
     Definition, DefinitionChange, LogError, LogName, LogSettings, MAX_PARTITIONS, SettingsChange,
     TopicAction, TopicChange,
 };
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource, partitions};
 use crate::server::kafka::failure::of_controller;
 use crate::service::UPGRADE_NEEDED;
@@ -82,7 +82,7 @@ async fn create_one(
     new: &NewTopic,
     validate_only: bool,
 ) -> Result<Created, Failure> {
-    let topic = call.topic(&new.name, Action::Admin)?;
+    let topic = call.topic(&new.name, Need::CreateTopic)?;
     let catalog = call.catalog().await.map_err(of_controller)?;
     // As in Kafka, this is checked before the other arguments. Programs that create their topics at each start ignore
     // only this error.
@@ -132,7 +132,7 @@ pub(super) async fn grow(
 }
 
 async fn grow_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
-    let topic = call.existing_topic(&new.name, Action::Admin)?;
+    let topic = call.existing_topic(&new.name, Need::Grow)?;
     let catalog = call.catalog().await.map_err(of_controller)?;
     catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
     let n_existing = partitions(&catalog, &topic).len() as u32;
@@ -174,13 +174,15 @@ pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mu
     let ids = catalog.as_deref().map(TopicIds::new);
     out.throttle(0).count(topics.len());
     for topic in topics {
-        let by_id =
-            (topic.id != 0).then(|| ids.as_ref().map_err(|it| (*it).clone())?.find(call, &topic));
+        let is_known =
+            |log: &LogName| call.caller.may_see(log) || call.caller.may(log, Need::DeleteTopic);
+        let by_id = (topic.id != 0)
+            .then(|| ids.as_ref().map_err(|it| (*it).clone())?.find_if(&topic, is_known));
         let found = by_id.as_ref().and_then(|found| found.as_ref().ok());
         let name = found.map_or(&*topic.name, |log| log.name.as_str());
         let deleted = async {
             let id = by_id.clone().transpose()?.map(|log| log.id);
-            let topic = call.existing_topic(name, Action::Admin)?;
+            let topic = call.existing_topic(name, Need::DeleteTopic)?;
             apply(call, TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) }, false)
                 .await
         };

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::log::{Catalog, LogName, Offset, TransactionOutcome, TransactionState};
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource, partition_entry};
 use crate::server::kafka::failure::of_coordinator;
 use crate::text::time::now_us;
@@ -76,9 +77,7 @@ pub(super) async fn describe(call: &Call<'_>, ids: BTreeSet<String>, out: &mut W
 }
 
 async fn state_of(call: &Call<'_>, id: &str) -> Result<TransactionState, Failure> {
-    if !call.caller.may_see_transaction(id) {
-        call.check_transactional_id(id)?;
-    }
+    call.check_transactional_id(id, Need::SeeTransaction)?;
     call.set.backend.leading_term().ok_or(code::NOT_COORDINATOR)?;
     let catalog = call.catalog().await.map_err(of_coordinator)?;
     Ok(catalog.transaction(id).ok_or(code::TRANSACTIONAL_ID_NOT_FOUND)?.clone())
@@ -112,7 +111,7 @@ pub(super) async fn producers(call: &Call<'_>, topics: Topics<i32>, out: &mut Wr
     };
     let producers = catalog.as_ref().map(|catalog| by_log(call, catalog)).unwrap_or_default();
     out.throttle(0).array(merged(topics), |out, (name, indexes)| {
-        let topic = call.visible_topic(&name);
+        let topic = call.topic(&name, Need::SeeProducers);
         out.string(&name).array(indexes, |out, index| {
             let log = topic.as_ref().map_err(Failure::clone).and_then(|topic| {
                 let log = partition_entry(catalog.as_ref().map_err(Failure::clone)?, topic, index);

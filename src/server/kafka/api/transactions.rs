@@ -8,7 +8,7 @@ use super::offsets::{resolve_earliest, update_for, write_commits};
 use crate::log::{
     Catalog, LogEntry, LogName, PendingCursor, ProducerEpoch, TransactionError, TransactionOutcome,
 };
-use crate::server::admission::Action;
+use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource, partition_entry};
 use crate::server::kafka::failure::{of_transaction, without_producer_fenced};
 use crate::server::kafka::fencing::{self, Sender, producer_epoch};
@@ -44,7 +44,7 @@ async fn start(
     id: &str,
     request: &InitProducerId,
 ) -> Result<ProducerEpoch, Failure> {
-    call.check_transactional_id(id)?;
+    call.check_transactional_id(id, Need::UseTransaction)?;
     let named = match request.current {
         (-1, -1) => None,
         (-1, _) | (_, -1) => {
@@ -64,7 +64,7 @@ async fn lock(
     api: ApiKey,
     claim: &ProducerClaim,
 ) -> Result<(IdLock, ProducerEpoch), Failure> {
-    call.check_transactional_id(&claim.id)?;
+    call.check_transactional_id(&claim.id, Need::UseTransaction)?;
     let producer = producer_epoch(claim.producer_id, claim.epoch);
     let sender = match api {
         ApiKey::AddPartitionsToTxn | ApiKey::EndTxn => Sender::MaybeTimedOut(producer),
@@ -109,7 +109,7 @@ pub(super) async fn add_partitions(
 
         let mut logs = BTreeSet::new();
         for (name, indexes) in topics {
-            let topic = call.existing_topic(name, Action::Produce);
+            let topic = call.existing_topic(name, Need::Append);
             for index in indexes {
                 let log = log_of(&catalog, &topic, *index);
                 logs.extend(log.as_ref().ok().map(|log| (log.name.clone(), log.id)));
@@ -142,7 +142,7 @@ pub(super) async fn add_offsets(
 ) {
     let added = async {
         let (lock, producer) = lock(call, ApiKey::AddOffsetsToTxn, claim).await?;
-        call.check_group(group)?;
+        call.check_group(group, Need::UseGroup)?;
         lock.join(producer, Vec::new()).await.map_err(of_transaction)
     };
     let added = in_version(added.await, out.version >= FENCED_SINCE);
@@ -161,7 +161,7 @@ pub(super) async fn commit_offsets(
     let mut checked = Vec::new();
     let committed = async {
         let (lock, producer) = lock(call, ApiKey::TxnOffsetCommit, claim).await?;
-        call.check_group(group)?;
+        call.check_group(group, Need::UseGroup)?;
         let coordinator = &call.broker.groups;
         let (held, _writing) = coordinator.begin_transactional_commit(membership, topics).await?;
         let cursors =
@@ -188,7 +188,7 @@ async fn pending_cursors(
 ) -> Vec<(LogName, PendingCursor)> {
     let mut cursors = BTreeMap::new();
     for (name, commits) in topics {
-        let topic = call.existing_topic(name, Action::Consume);
+        let topic = call.existing_topic(name, Need::Read);
         let topic = topic.and_then(|topic| held.check(name, catalog).map(|()| topic));
         for commit in commits {
             let prepared = async {
