@@ -12,6 +12,9 @@ pub(crate) const SEQUENCE_MODULUS: u64 = 1 << 31;
 /// The epoch that marks an idempotency key in a frame.
 pub(crate) const KEY_EPOCH: u16 = u16::MAX;
 
+/// The hash that stands for a producer's id, or for a key.
+pub(super) type ProducerId = [u8; 16];
+
 /// A sender's claims about its batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Claim {

@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use super::batch::{Claim, Content, KEY_EPOCH, ProducerBatch};
+use super::batch::{Claim, Content, KEY_EPOCH, ProducerBatch, ProducerId};
+use super::key_ring::KeyRing;
 use crate::log::base::format::producer::ProducerStamp;
 use crate::log::base::types::{Offset, ProducerError};
 
@@ -16,17 +17,24 @@ const BATCHES_PER_PRODUCER: usize = 5;
 /// How many producers are remembered, and how many idempotency keys.
 const CAPACITIES: [usize; 2] = [4096, 65_536];
 
-/// The memory that a producer takes, and a key, about.
-const ENTRY_BYTES: [u64; 2] = [512, 192];
+/// The indexes of the two kinds in such a pair.
+const PRODUCERS: usize = 0;
+const KEYS: usize = 1;
 
-type ProducerId = [u8; 16];
+/// The memory that a producer takes, about.
+const PRODUCER_BYTES: u64 = 512;
 
 /// The newest batches of the producers of one log.
 #[derive(Clone, Debug)]
 pub(crate) struct ProducerTable {
+    /// The producers, and the rare keys with several batches: a log stores a key again if it doesn't know it.
     producers: HashMap<ProducerId, VecDeque<ProducerBatch>>,
-    /// Producers, and keys, by the offset of their newest batch.
+    /// The producers, and those keys, by the offset of their newest batch.
     by_age: [BTreeMap<Offset, ProducerId>; 2],
+    /// The first batch of each key. It doesn't count if `producers` has the key.
+    keys: KeyRing,
+    /// The number of different keys in `keys` and `producers`.
+    n_keys: usize,
     capacities: [usize; 2],
     /// The offset from which all batches were noted.
     start: Offset,
@@ -49,6 +57,8 @@ impl ProducerTable {
         ProducerTable {
             producers: HashMap::new(),
             by_age: Default::default(),
+            keys: KeyRing::default(),
+            n_keys: 0,
             capacities: CAPACITIES,
             start,
             forgotten_before: Offset(0),
@@ -77,24 +87,42 @@ impl ProducerTable {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.producers.is_empty()
+        self.producers.is_empty() && self.n_keys == 0
     }
 
     /// The memory that the table takes, about.
     pub(crate) fn memory_bytes(&self) -> u64 {
-        self.by_age.iter().zip(ENTRY_BYTES).map(|(ids, n_bytes)| ids.len() as u64 * n_bytes).sum()
+        self.producers.len() as u64 * PRODUCER_BYTES + self.keys.memory_bytes()
     }
 
     /// All batches, in any order.
     pub(super) fn batches(&self) -> Vec<ProducerBatch> {
-        self.producers.values().flatten().copied().collect()
+        let n_of_producers: usize = self.producers.values().map(VecDeque::len).sum();
+        let mut batches = Vec::with_capacity(self.n_keys + n_of_producers);
+        batches.extend(self.keys.batches().filter(|batch| !self.is_repeated(&batch.stamp.id)));
+        batches.extend(self.producers.values().flatten());
+        batches
+    }
+
+    /// Whether a key of the ring has several batches.
+    fn is_repeated(&self, id: &ProducerId) -> bool {
+        !self.by_age[KEYS].is_empty() && self.producers.contains_key(id)
+    }
+
+    /// The newest batch of a stamp's producer, and the oldest one with that very stamp.
+    fn find(&self, stamp: &ProducerStamp) -> Option<(ProducerBatch, Option<ProducerBatch>)> {
+        let has_stamp = |batch: &ProducerBatch| batch.stamp == *stamp;
+        match self.producers.get(&stamp.id) {
+            Some(batches) => Some((*batches.back()?, batches.iter().copied().find(has_stamp))),
+            None => self.keys.get(&stamp.id).map(|only| (only, Some(only).filter(has_stamp))),
+        }
     }
 
     fn needs_rebuild(&self, claim: &Claim, next: Offset) -> bool {
         // An offset beyond the end is from before a power cut or a restore, and proves nothing.
         let is_recent = claim.not_before.is_some_and(|at| (self.horizon()..=next).contains(&at));
-        let newest = self.producers.get(&claim.stamp.id).and_then(VecDeque::back);
-        let is_next = newest.is_some_and(|newest| newest.is_followed_by(&claim.stamp));
+        let found = self.find(&claim.stamp);
+        let is_next = found.is_some_and(|(newest, _)| newest.is_followed_by(&claim.stamp));
         !is_recent && !is_next
     }
 
@@ -116,8 +144,7 @@ impl ProducerTable {
         next: Offset,
     ) -> Result<Decision, ProducerError> {
         let stamp = &claim.stamp;
-        let batches = self.producers.get(&stamp.id);
-        let Some(newest) = batches.and_then(VecDeque::back) else {
+        let Some((newest, stored)) = self.find(stamp) else {
             let may_be_forgotten = claim.not_before.is_some_and(|at| at < self.horizon());
             let has_lost_batches = stamp.sequence > 0 && self.horizon() == Offset(0);
             if may_be_forgotten || has_lost_batches && !claim.may_start_anywhere {
@@ -126,7 +153,7 @@ impl ProducerTable {
             return Ok(Decision::Append);
         };
 
-        match batches.into_iter().flatten().find(|stored| stored.stamp == *stamp) {
+        match stored {
             Some(stored) if stored.content == content => {
                 Ok(Decision::Duplicate(stored.first_offset))
             }
@@ -146,25 +173,73 @@ impl ProducerTable {
 
     /// Notes a batch. Offsets have to ascend from call to call.
     pub(crate) fn note(&mut self, stamp: ProducerStamp, content: Content, first_offset: Offset) {
-        let kind = usize::from(stamp.epoch == KEY_EPOCH);
-        let batches = self.producers.entry(stamp.id).or_insert_with(|| VecDeque::with_capacity(1));
+        let batch = ProducerBatch { stamp, content, first_offset };
+        let forgotten = if stamp.epoch == KEY_EPOCH {
+            self.note_key(batch)
+        } else {
+            self.push(PRODUCERS, batch);
+            let is_over = self.by_age[PRODUCERS].len() > self.capacities[PRODUCERS];
+            if is_over { self.forget_oldest(PRODUCERS) } else { None }
+        };
+        if let Some(offset) = forgotten {
+            self.forgotten_before = self.forgotten_before.max(offset.next());
+        }
+    }
+
+    /// Returns the offset of the newest batch of the key that had to make room, if one had to.
+    fn note_key(&mut self, batch: ProducerBatch) -> Option<Offset> {
+        let id = batch.stamp.id;
+        if self.is_repeated(&id) {
+            self.push(KEYS, batch);
+            return None;
+        }
+        if let Some(first) = self.keys.get(&id) {
+            self.push(KEYS, first);
+            self.push(KEYS, batch);
+            return None;
+        }
+
+        // The oldest key leaves first, so that a full ring doesn't grow.
+        let is_full = self.n_keys == self.capacities[KEYS];
+        let forgotten = if is_full { self.forget_oldest_key() } else { None };
+        self.n_keys += usize::from(!is_full);
+        self.keys.push(id, batch.content, batch.first_offset);
+        forgotten
+    }
+
+    /// Adds a batch to `producers`.
+    fn push(&mut self, kind: usize, batch: ProducerBatch) {
+        let id = batch.stamp.id;
+        let batches = self.producers.entry(id).or_insert_with(|| VecDeque::with_capacity(1));
         if let Some(newest) = batches.back() {
             self.by_age[kind].remove(&newest.first_offset);
-            if newest.stamp.epoch != stamp.epoch {
+            if newest.stamp.epoch != batch.stamp.epoch {
                 batches.clear();
             }
         }
         if batches.len() == BATCHES_PER_PRODUCER {
             batches.pop_front();
         }
-        batches.push_back(ProducerBatch { stamp, content, first_offset });
-        self.by_age[kind].insert(first_offset, stamp.id);
-        if self.by_age[kind].len() > self.capacities[kind]
-            && let Some((offset, oldest)) = self.by_age[kind].pop_first()
-        {
-            self.producers.remove(&oldest);
-            self.forgotten_before = self.forgotten_before.max(offset.next());
+        batches.push_back(batch);
+        self.by_age[kind].insert(batch.first_offset, id);
+    }
+
+    /// Removes the oldest of a kind from `producers`, and returns the offset of its newest batch.
+    fn forget_oldest(&mut self, kind: usize) -> Option<Offset> {
+        let (offset, id) = self.by_age[kind].pop_first()?;
+        self.producers.remove(&id);
+        Some(offset)
+    }
+
+    /// Removes the key whose newest batch is the oldest, and returns the offset of that batch.
+    fn forget_oldest_key(&mut self) -> Option<Offset> {
+        let oldest_repeated = self.by_age[KEYS].keys().next().copied().unwrap_or(Offset(u64::MAX));
+        while let Some(oldest) = self.keys.pop_before(oldest_repeated) {
+            if !self.is_repeated(&oldest.stamp.id) {
+                return Some(oldest.first_offset);
+            }
         }
+        self.forget_oldest(KEYS)
     }
 
     pub(super) fn note_stored(&mut self, batch: ProducerBatch) {

@@ -145,3 +145,48 @@ fn with_not_before_no_retry_is_appended_twice() {
     }
     assert!(n_duplicates > 1000 && n_unknown > 1000, "{n_duplicates}, {n_unknown}");
 }
+
+#[test]
+fn a_full_table_of_keys_takes_40_bytes_for_each_and_so_does_a_copy() {
+    let note = |table: &mut ProducerTable, number| {
+        table.note(producer(number, KEY_EPOCH, 0).stamp, content(2), Offset(2 * number));
+    };
+    let mut original = ProducerTable::new(Offset(0));
+    (0..40_000).for_each(|number| note(&mut original, number));
+    let mut table = original.clone();
+    (40_000..70_000).for_each(|number| note(&mut table, number));
+
+    assert_eq!(table.memory_bytes(), 40 * 65_536);
+    for number in 0..70_000 {
+        let is_kept = number >= 70_000 - 65_536;
+        let stored = Decision::Duplicate(Offset(2 * number));
+        let expected = if is_kept { stored } else { Decision::Append };
+        assert_eq!(code(&table, producer(number, KEY_EPOCH, 0)), Ok(expected));
+    }
+}
+
+/// Frames can have a key several times. It then counts once, is as young as its newest batch, and keeps five batches.
+#[test]
+fn a_key_that_was_stored_again_is_remembered_like_a_producer() {
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut keys = ProducerTable { capacities: [0, 8], ..ProducerTable::new(Offset(0)) };
+    let mut producers = ProducerTable { capacities: [8, 0], ..ProducerTable::new(Offset(0)) };
+    let offsets = |table: &ProducerTable| {
+        let mut offsets = Vec::from_iter(table.batches().iter().map(|batch| batch.first_offset));
+        offsets.sort_unstable();
+        offsets
+    };
+    for offset in 0..3000 {
+        let id = random.u64(..9 + offset / 100);
+        let content = content(random.u32(1..3));
+        keys.note(producer(id, KEY_EPOCH, 0).stamp, content, Offset(offset));
+        producers.note(producer(id, 0, 0).stamp, content, Offset(offset));
+
+        assert_eq!((offsets(&keys), keys.horizon()), (offsets(&producers), producers.horizon()));
+        for id in 0..40 {
+            let expected = code(&producers, producer(id, 0, 0));
+            assert_eq!(code(&keys, producer(id, KEY_EPOCH, 0)), expected, "{id} at {offset}");
+        }
+    }
+    assert!(keys.keys.memory_bytes() <= 8 * 40);
+}
