@@ -138,6 +138,10 @@ impl LogTable for NodeLogs {
         self.replica().n_open()
     }
 
+    fn producer_table_bytes(&self) -> u64 {
+        self.replica().producer_budget().used_bytes()
+    }
+
     fn accepts_appends(&self) -> bool {
         self.health.borrow().rejection.is_none()
     }

@@ -20,6 +20,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::config::NodeLimits;
 use super::outcome::Outcome;
@@ -27,7 +28,7 @@ use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::node::replica::{Command, Extent, Replica, Round};
-use crate::log::producers::{MAX_TABLES_BYTES, ProducerTable};
+use crate::log::producers::{Charge, IDLE_TIME, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::{Catalog, LogError, LogId, Offset, StoredFeature, check_batch};
 use crate::service::{Append, Decision, LogRef, NewRecord, Records, ServiceError, TopicRules};
 
@@ -57,12 +58,35 @@ struct Tail {
     extent: Extent,
     /// The batches of this decider. A copy of the applier's table is added once a decision needs it.
     producers: ProducerTable,
+    charge: Charge,
+    /// When a producer last sent a batch.
+    last_use: Instant,
+    /// Whether `producers` was dropped. Even a claim that looks recent may then be that of a known batch.
+    is_unloaded: bool,
 }
 
 impl Tail {
     fn applied(replica: &Replica, id: LogId) -> Tail {
         let extent = replica.log(id).map(|log| log.extent()).unwrap_or_default();
-        Tail { extent, producers: ProducerTable::new(extent.append_offset) }
+        Tail {
+            extent,
+            producers: ProducerTable::new(extent.append_offset),
+            charge: replica.producer_budget().charge(),
+            last_use: Instant::now(),
+            is_unloaded: false,
+        }
+    }
+
+    /// Drops the producers if they are idle, and the applier's table has all their batches.
+    fn unload_if_idle(&mut self, replica: &Replica, id: LogId, now: Instant) {
+        let end = self.extent.append_offset;
+        if now.duration_since(self.last_use) >= IDLE_TIME
+            && replica.log(id).is_some_and(|log| log.extent().append_offset >= end)
+        {
+            self.is_unloaded |= self.producers.memory_bytes() > 0;
+            self.producers = ProducerTable::new(end);
+            self.charge.update(&self.producers);
+        }
     }
 }
 
@@ -119,6 +143,15 @@ impl Decider {
         if self.producer_bytes > MAX_TABLES_BYTES {
             self.tails.retain(|id, _| self.replica.is_open(*id));
             self.producer_bytes = 0;
+        }
+    }
+
+    /// Drops the idle copies of producer tables, if the tables exceed their budget.
+    pub(super) fn unload_idle(&mut self, now: Instant) {
+        if self.replica.producer_budget().is_exceeded() {
+            for (id, tail) in &mut self.tails {
+                tail.unload_if_idle(&self.replica, *id, now);
+            }
         }
     }
 
@@ -182,6 +215,13 @@ impl Decider {
                 ),
             };
             let tail = self.tails.entry(*id).or_insert_with(|| Tail::applied(&self.replica, *id));
+            if append.producer.is_some() {
+                tail.last_use = Instant::now();
+                if tail.is_unloaded {
+                    self.rebuild(*id).await?;
+                    continue;
+                }
+            }
             let end = tail.extent.append_offset;
             match append.decide(&tail.producers, &entry.numbers, end, rules, now_us)? {
                 Decision::Store(append) => break (append, entry.settings, tail.extent),
@@ -224,6 +264,7 @@ impl Decider {
         if let Some((claim, content)) = append.producer {
             let before = tail.producers.memory_bytes();
             tail.producers.note(claim.stamp, content, next);
+            tail.charge.update(&tail.producers);
             self.producer_bytes += tail.producers.memory_bytes().saturating_sub(before);
         }
         Ok(Outcome::Appended { first: next, is_duplicate: false })
@@ -255,7 +296,9 @@ impl Decider {
             (tail, read)
         });
         // The tail is lost with a panic, and must not be read again while rounds are in flight.
-        let (tail, read) = read.await.expect("reading producers doesn't panic");
+        let (mut tail, read) = read.await.expect("reading producers doesn't panic");
+        tail.is_unloaded &= read.is_err();
+        tail.charge.update(&tail.producers);
         self.producer_bytes += tail.producers.memory_bytes();
         self.tails.insert(id, tail);
         read

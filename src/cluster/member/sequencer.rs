@@ -45,6 +45,9 @@ const MAX_WAIT: Duration = Duration::from_millis(250);
 /// How long rounds may wait for the next leader to commit them. A leadership transfer takes much less.
 const SUCCESSOR_WAIT: Duration = Duration::from_secs(1);
 
+/// How often the decider looks for idle producer tables.
+const UNLOAD_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The size limit of a round that requests share. A larger one would delay those behind it.
 const SHARED_BYTES: u64 = 1 << 20;
 
@@ -270,6 +273,8 @@ impl Rounds {
     async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Proposal>, disk: Arc<Disk>) {
         let mut checks = interval(MAX_WAIT);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut unloads = interval(UNLOAD_INTERVAL);
+        unloads.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let waits = !self.gathered.is_empty();
             let is_busy = self.publish_busy();
@@ -291,6 +296,11 @@ impl Rounds {
                 }
                 () = ready(()), if is_due => self.propose().await,
                 _ = checks.tick(), if waits || !self.in_flight.is_empty() => self.abandon_if_deposed(),
+                _ = unloads.tick(), if self.decider.is_some() => {
+                    if let Some((decider, _)) = &mut self.decider {
+                        decider.unload_idle(std::time::Instant::now());
+                    }
+                }
             }
         }
     }

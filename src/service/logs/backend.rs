@@ -204,6 +204,9 @@ pub(crate) trait LogTable: Send + Sync {
     /// The number of named logs whose files are open.
     fn n_open(&self) -> usize;
 
+    /// The memory that the producer tables take.
+    fn producer_table_bytes(&self) -> u64;
+
     /// Whether appends are accepted, unless their log has a problem of its own.
     fn accepts_appends(&self) -> bool;
 

@@ -47,8 +47,14 @@ pub(in crate::service) fn figures(log: &dyn ServedLog, accepts_appends: bool) ->
 /// The metrics of the first logs by name, and of the cursors with the most lag.
 fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetStats {
     let n_open = table.n_open() as u64;
+    let producer_table_bytes = table.producer_table_bytes();
     let Ok(catalog) = table.refresh_catalog() else {
-        return LogSetStats { n_open, is_catalog_damaged: true, ..LogSetStats::default() };
+        return LogSetStats {
+            n_open,
+            producer_table_bytes,
+            is_catalog_damaged: true,
+            ..LogSetStats::default()
+        };
     };
 
     let mut cursors = Vec::new();
@@ -84,6 +90,7 @@ fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetSt
         restores: restores.map(|(topic, n_bytes)| (topic.to_string(), n_bytes)).collect(),
         n_logs: catalog.n_named(),
         n_open,
+        producer_table_bytes,
         is_catalog_damaged: false,
         catalog_bytes: Some(catalog.usage_bytes()),
         logs,

@@ -39,6 +39,9 @@ use crate::telemetry::Metrics;
 /// How often the open logs look whether their active stores still exist.
 const STORE_INTERVAL: Duration = Duration::from_secs(2);
 
+/// How often the server looks for idle producer tables.
+const UNLOAD_INTERVAL: Duration = Duration::from_secs(5);
+
 /// The logs of one directory. They share one queue budget, the storage threads, the disk monitor and retention.
 ///
 /// Methods that take an id reject a log of the same name that has another one, with `log_replaced`.
@@ -91,6 +94,9 @@ impl LocalLogSet {
         storage
             .background
             .start("proglog-stores", STORE_INTERVAL, move || checked.check_stores())?;
+        let unloaded = Arc::clone(&slots);
+        let unload = move || unloaded.unload_idle_producers();
+        storage.background.start("proglog-tables", UNLOAD_INTERVAL, unload)?;
 
         let set = LocalLogSet { direct: Arc::new(Direct::new(slots, storage)) };
         if let Some(metrics) = metrics {

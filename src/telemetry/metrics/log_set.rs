@@ -18,6 +18,7 @@ use crate::locks::Mutex;
 pub(crate) struct LogSetStats {
     pub(crate) n_logs: u64,
     pub(crate) n_open: u64,
+    pub(crate) producer_table_bytes: u64,
     pub(crate) is_catalog_damaged: bool,
     /// The size of the catalog and its limit; `None` if it is damaged.
     pub(crate) catalog_bytes: Option<(u64, u64)>,
@@ -229,6 +230,9 @@ fn encode_packing(
 fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {
     gauge(encoder, "proglog_logs", "Named logs", set.n_logs as f64)?;
     gauge(encoder, "proglog_open_logs", "Named logs whose files are open", set.n_open as f64)?;
+    let help = "The memory in which logs remember idempotency keys and producers. Above 256 MiB, the server unloads \
+        the tables that have been idle for a minute, and warns if that isn't enough";
+    gauge(encoder, "proglog_producer_table_bytes", help, set.producer_table_bytes as f64)?;
     let help = "1 if the catalog can't be read, which stops named logs, cursors and retention";
     gauge(encoder, "proglog_catalog_damaged", help, u8::from(set.is_catalog_damaged).into())?;
     if let Some((n_bytes, max_bytes)) = set.catalog_bytes {

@@ -55,8 +55,12 @@ fn plain() -> Request {
 }
 
 fn produce(transaction: u64, sequence: u32) -> Request {
+    produce_since(None, transaction, sequence)
+}
+
+fn produce_since(not_before: Option<Offset>, transaction: u64, sequence: u32) -> Request {
     let stamp = ProducerStamp { id: [1; 16], epoch: 0, sequence };
-    let claim = Claim { stamp, not_before: None, may_start_anywhere: true, transaction };
+    let claim = Claim { stamp, not_before, may_start_anywhere: true, transaction };
     let producer = Some(Producer { claim });
     Request::Append {
         log: log(),
@@ -67,7 +71,11 @@ fn produce(transaction: u64, sequence: u32) -> Request {
 /// A decider that has created the log, started the producer, and then accepted these requests, all in one round.
 async fn decider_after(dir: &Path, requests: impl IntoIterator<Item = Request>) -> Decider {
     let (consensus, _) = alone::start(dir).await;
-    let mut decider = Decider::new(&consensus, (TERM, 1), NodeLimits::default(), 1000);
+    decider_on(&consensus, requests).await
+}
+
+async fn decider_on(consensus: &Consensus, requests: impl IntoIterator<Item = Request>) -> Decider {
+    let mut decider = Decider::new(consensus, (TERM, 1), NodeLimits::default(), 1000);
     let (name, id) = log();
     let create = Change::Create { name, id, settings: LogSettings::default(), max_logs: 0 };
     for request in [Request::Change(create), init()].into_iter().chain(requests) {
@@ -116,6 +124,27 @@ async fn only_a_batch_of_the_same_transaction_is_a_duplicate() {
     assert_eq!(rejection(decider, produce(2, 0)).await.code(), "sequence_reused");
     let retry = decider.decide(&produce(2, 1)).await;
     assert!(matches!(retry, Outcome::Appended { first: Offset(1), is_duplicate: true }));
+}
+
+#[tokio::test]
+async fn an_idle_copy_of_a_producer_table_is_dropped_once_its_batches_are_applied() {
+    let dir = tempfile::tempdir().unwrap();
+    let (consensus, resume) = alone::stalled(dir.path()).await;
+    resume();
+    let decider = &mut decider_on(&consensus, [produce(0, 0)]).await;
+    let bytes_after_unload = |decider: &mut Decider, now| {
+        let tail = decider.tails.get_mut(&log().1).unwrap();
+        tail.unload_if_idle(&decider.replica, log().1, now);
+        decider.replica.producer_budget().used_bytes()
+    };
+    assert_eq!(bytes_after_unload(decider, Instant::now() + IDLE_TIME), 512);
+
+    let round = decider.finish_round();
+    consensus.propose(round.into()).await.await.unwrap();
+    assert_eq!(bytes_after_unload(decider, Instant::now()), 2 * 512);
+    assert_eq!(bytes_after_unload(decider, Instant::now() + IDLE_TIME), 512);
+    let retry = decider.decide(&produce_since(Some(Offset(1)), 0, 0)).await;
+    assert!(matches!(retry, Outcome::Appended { first: Offset(0), is_duplicate: true }));
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use super::batch::{BatchFinder, ProducerBatch};
 use super::scan::{self, Older};
@@ -9,6 +10,9 @@ use super::table::ProducerTable;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
 use crate::log::single::writing::received::{Received, ReceivedBatch};
+
+/// A table is idle once it hasn't been used for this long.
+pub(crate) const IDLE_TIME: Duration = Duration::from_secs(60);
 
 /// The table of a log, as its writer keeps it.
 #[derive(Debug)]
@@ -22,7 +26,8 @@ pub(crate) struct LoadedTable {
     pub(super) unsaved_bytes: u64,
     /// The value of `unsaved_bytes` at which a standalone server saves the table.
     pub(super) due_bytes: u64,
-    pub(super) last_use: u64,
+    pub(super) last_use: Instant,
+    charge: Charge,
     /// Set when the log is closed, until the table's next use.
     pub(super) closed: Option<Closed>,
     dedup_bytes: u64,
@@ -38,7 +43,7 @@ pub(super) struct Closed {
 
 /// A table's share of the memory budget.
 #[derive(Debug)]
-pub(super) struct Charge {
+pub(crate) struct Charge {
     total_bytes: Arc<AtomicU64>,
     own_bytes: u64,
 }
@@ -47,6 +52,16 @@ impl Charge {
     pub(super) fn new(total_bytes: &Arc<AtomicU64>, own_bytes: u64) -> Charge {
         total_bytes.fetch_add(own_bytes, Ordering::Relaxed);
         Charge { total_bytes: Arc::clone(total_bytes), own_bytes }
+    }
+
+    /// Makes the share as large as the table is.
+    pub(crate) fn update(&mut self, table: &ProducerTable) {
+        let n_bytes = table.memory_bytes();
+        if n_bytes != self.own_bytes {
+            // The addition wraps around if the table has shrunk.
+            self.total_bytes.fetch_add(n_bytes.wrapping_sub(self.own_bytes), Ordering::Relaxed);
+            self.own_bytes = n_bytes;
+        }
     }
 }
 
@@ -58,7 +73,7 @@ impl Drop for Charge {
 
 impl LoadedTable {
     /// The table for the end of a log. It scans nothing, so it is complete only if the saved table ends there.
-    pub(super) fn load(log: &Log, dedup_bytes: u64) -> LoadedTable {
+    pub(super) fn load(log: &Log, dedup_bytes: u64, charge: Charge) -> LoadedTable {
         let end = log.append_offset();
         let mut loaded = LoadedTable {
             table: ProducerTable::new(end),
@@ -66,7 +81,8 @@ impl LoadedTable {
             saved_end: None,
             unsaved_bytes: 0,
             due_bytes: 0,
-            last_use: 0,
+            last_use: Instant::now(),
+            charge,
             closed: None,
             dedup_bytes,
         };
@@ -116,6 +132,26 @@ impl LoadedTable {
             batches.for_each(|batch| self.table.note_stored(batch));
         }
         self.advance(log.append_offset(), received.size.content_bytes);
+    }
+
+    /// Tells the budget how much memory the table takes.
+    pub(super) fn update_charge(&mut self) {
+        self.charge.update(&self.table);
+    }
+
+    /// Whether the table takes memory, and hasn't been used lately.
+    pub(super) fn is_idle(&self, now: Instant) -> bool {
+        !self.table.is_empty() && now.duration_since(self.last_use) >= IDLE_TIME
+    }
+
+    /// Whether the file has all that the table knows.
+    pub(super) fn is_saved(&self) -> bool {
+        self.saved_end == Some(self.end)
+    }
+
+    /// Whether the log is closed, and at most `max_unsaved_bytes` of frames follow its saved table.
+    pub(super) fn is_closed_within(&self, max_unsaved_bytes: u64) -> bool {
+        self.closed.is_some() && self.saved_end.is_some() && self.unsaved_bytes <= max_unsaved_bytes
     }
 
     /// Whether the log has ever had a producer, as far as this table knows.

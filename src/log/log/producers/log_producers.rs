@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use super::budget::{ProducerBudget, TableCell};
 use super::file::SavedTable;
@@ -100,20 +101,22 @@ impl LogProducers {
         let mut cell = self.cell.lock();
         // After a failed write or close, recovery may have found another end.
         cell.take_if(|loaded| loaded.end != log.append_offset());
-        let load = || LoadedTable::load(log, self.budget.dedup_bytes);
+        let load = || LoadedTable::load(log, self.budget.dedup_bytes, self.budget.charge());
         let loaded = cell.get_or_insert_with(load);
-        loaded.last_use = self.budget.count_use();
+        loaded.last_use = Instant::now();
         loaded.closed = None;
-        work(loaded)
+        let done = work(loaded);
+        loaded.update_charge();
+        done
     }
 
-    /// Makes the table count towards the budget. Call it before the log's files are closed.
+    /// Counts the table among those of closed logs. Call it before the log's files are closed.
     pub(in crate::log) fn note_close(&self, log: &Log) {
         let mut cell = self.cell.lock();
         let Some(loaded) = cell.as_mut().filter(|loaded| loaded.closed.is_none()) else { return };
         // A table with a wrong tag is discarded when it is read.
         let tag = tag_before(log.view(), loaded.end).unwrap_or_default();
-        let _charge = self.budget.charge(loaded.table.memory_bytes());
+        let _charge = self.budget.charge_closed(loaded.table.memory_bytes());
         loaded.closed = Some(Closed { tag, _charge });
     }
 
@@ -170,6 +173,21 @@ impl LogProducers {
         self.budget.shrink_within(self.budget.dedup_bytes);
     }
 
+    /// Saves the table if it is idle and the budget is exceeded, and then unloads idle tables. Returns whether it has
+    /// tried to save.
+    pub(crate) fn save_to_unload(&self, log: &Log, now: Instant) -> bool {
+        let has_tried = self.budget.is_exceeded() && self.save_if(log, |it| it.is_idle(now));
+        if has_tried {
+            // A table that can't be saved waits another minute, since each attempt holds up the log's appends.
+            if let Some(unsaved) = self.cell.lock().as_mut().filter(|it| !it.is_saved()) {
+                unsaved.last_use = now;
+            }
+            // Saving completes a table, so many saves in a row could take much more memory.
+            self.budget.unload_idle(now, self.budget.dedup_bytes);
+        }
+        has_tried
+    }
+
     pub(crate) fn save_at_shutdown(&self, log: &Log) {
         self.save_if(log, |loaded| loaded.table.is_complete());
     }
@@ -187,6 +205,7 @@ impl LogProducers {
         };
         report(sync_and_save(loaded, log, log.view().segments().compacted_to() > Offset(0)));
         loaded.due_bytes = loaded.unsaved_bytes.saturating_add(self.budget.dedup_bytes);
+        loaded.update_charge();
         true
     }
 }

@@ -5,7 +5,7 @@
 //! - `file`, `scan`: a saved table, and reading a table from a file and from frames
 //! - `transfer`: giving the table to a copy of the log
 //! - `loaded`: a table in memory, and how much of it is saved
-//! - `budget`, `log_producers`: the memory of closed logs' tables, and the table of one log
+//! - `budget`, `log_producers`: the memory of all tables, and the table of one log
 //!
 //! Invariants
 //! - Whoever writes a log keeps its table, and the table outlives the log's open files.
@@ -27,7 +27,7 @@ pub(in crate::log) mod transfer;
 
 pub(crate) use self::batch::{Claim, Content, KEY_EPOCH, SEQUENCE_MODULUS};
 pub(crate) use self::budget::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
-pub(crate) use self::loaded::LoadedTable;
+pub(crate) use self::loaded::{Charge, IDLE_TIME, LoadedTable};
 pub(crate) use self::log_producers::LogProducers;
 pub(in crate::log) use self::log_producers::TableCopy;
 pub(crate) use self::table::{Decision, ProducerTable};

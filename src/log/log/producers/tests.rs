@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Instant;
 
 use super::file::SavedTable;
 use super::*;
@@ -74,7 +75,7 @@ fn the_least_recently_used_table_is_dropped_and_comes_back() {
         let (producers, log) = &logs[number];
         append(producers, log, stamp(1, 0, sequence), &[record(b"x")]);
         producers.save_before_close(log);
-        assert!(!budget.is_exceeded());
+        assert!(!budget.is_exceeded_by_closed_logs());
     }
     let is_loaded = logs.each_ref().map(|(it, _)| it.complete_table(Offset(0)).is_some());
     assert_eq!(is_loaded, [true, false, true]);
@@ -97,4 +98,42 @@ fn an_open_log_keeps_its_table_beyond_the_budget() {
     closed.save_before_close(log);
     let is_loaded = logs.each_ref().map(|(it, _)| it.complete_table(Offset(0)).is_some());
     assert_eq!(is_loaded, [true, false]);
+}
+
+#[test]
+fn idle_tables_beyond_the_budget_are_saved_and_dropped_and_come_back() {
+    // Two tables of one producer fit. No frame is scanned, so only a file can bring a table back.
+    let budget = ProducerBudget::new(0, 1400);
+    let dir = tempfile::tempdir().unwrap();
+    let logs =
+        ["a", "b", "c"].map(|name| (LogProducers::new(&budget), open(&dir.path().join(name))));
+    let content = Content::of([record(b"x")].into_iter());
+    for (producers, log) in &logs {
+        append(producers, log, stamp(1, 0, 0), &[record(b"x")]);
+        producers.with_table(log, |loaded| {
+            log.append(&Append::new(&[record(b"x")])).unwrap();
+            loaded.table.note(stamp(1, 0, 1), content, Offset(1));
+            loaded.advance(Offset(2), 100);
+        });
+    }
+    let is_loaded = || logs.each_ref().map(|(it, _)| it.complete_table(Offset(0)).is_some());
+    let save_all = |now| logs.each_ref().map(|(it, log)| it.save_to_unload(log, now));
+
+    let now = Instant::now();
+    assert_eq!(save_all(now), [false; 3], "a table in use is saved");
+    budget.unload_idle(now + IDLE_TIME, u64::MAX);
+    assert_eq!((is_loaded(), budget.used_bytes()), ([true; 3], 3 * 512));
+    let warnings = [0, 1, 2, 3].map(|minutes| budget.warn_if_exceeded(now + minutes * IDLE_TIME));
+    assert_eq!(warnings, [false, false, true, false]);
+
+    assert_eq!(save_all(now + IDLE_TIME), [true, false, false]);
+    assert_eq!((is_loaded(), budget.used_bytes()), ([false, true, true], 2 * 512));
+    assert!(!budget.warn_if_exceeded(now + 100 * IDLE_TIME));
+
+    let (producers, log) = &logs[0];
+    let claim = Claim::of(stamp(1, 0, 1));
+    let retry = producers.with_table(log, |it| it.table.decide(&claim, content, Offset(2)));
+    assert_eq!(retry, Ok(Some(Decision::Duplicate(Offset(1)))));
+    budget.unload_idle(Instant::now(), 0);
+    assert_eq!(is_loaded(), [true; 3], "a saved table in use is dropped");
 }

@@ -50,7 +50,7 @@ impl Replica {
     /// - A log was created, deleted or trimmed. Its files are listed or removed only by a checkpoint.
     /// - A newer format was first used. Commands and the previous release learn of that from the checkpoint.
     /// - The WAL has a damaged segment, which can be purged only behind a checkpoint.
-    /// - The producer tables exceed their memory budget. They can be dropped only after a checkpoint has saved them.
+    /// - The producer tables of closed logs exceed the memory budget. Only those that a checkpoint has saved can go.
     /// - The entries since the last checkpoint are so large or so old that a restart would have much to replay.
     ///   Their size is counted without compression.
     pub(crate) fn needs_checkpoint(&self, now_us: u64) -> bool {
@@ -72,7 +72,9 @@ impl Replica {
             || durable.logs.values().any(StoredLog::needs_sealing)
             || next_index > durable.next_index() && self.damaged_wal_segment().is_some()
             || next_index > durable.next_index()
-                && (self.producer_budget.is_exceeded() || has_new_format() || is_behind())
+                && (self.producer_budget.is_exceeded_by_closed_logs()
+                    || has_new_format()
+                    || is_behind())
     }
 
     /// By how much the WAL may grow before it is purged.

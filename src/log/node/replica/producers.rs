@@ -3,15 +3,20 @@
 //! of the log rebuilds it, so that no append has to wait for that scan after a failover.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::base::types::{LogError, LogId, Offset};
-use crate::log::log::producers::{ProducerTable, TableCopy};
+use crate::log::log::producers::{ProducerBudget, ProducerTable, TableCopy};
 
 pub(super) type TableCopies = Vec<(Arc<AppliedLog>, TableCopy)>;
 
 impl Replica {
+    pub(crate) fn producer_budget(&self) -> &ProducerBudget {
+        &self.producer_budget
+    }
+
     /// Completes `table`, in which a leader has noted only the batches that it decided itself, with the older batches
     /// from the applier's table.
     pub(crate) fn rebuild_producers(
@@ -56,7 +61,11 @@ impl Replica {
 
     /// Shrinks the tables to their memory budget, and returns the logs whose tables need [`Replica::scan_producers`].
     pub(crate) fn logs_to_scan(&self) -> Vec<Arc<AppliedLog>> {
+        let now = Instant::now();
         self.producer_budget.shrink();
+        self.producer_budget.unload_idle(now, 0);
+        self.producer_budget.warn_if_exceeded(now);
+
         let mut logs = Vec::from_iter(self.state().logs.values().cloned());
         // Each pack of a restore outdates its log's table, so a staged log would be scanned again and again.
         let catalog = self.catalog();

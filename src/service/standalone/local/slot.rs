@@ -13,6 +13,7 @@ use std::fmt::Debug;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Instant;
 
 use tokio::sync::watch;
 
@@ -268,6 +269,14 @@ impl Slot {
     /// Makes the open log reject appends if its active store was deleted or replaced.
     pub(in crate::service) fn check_store(&self, log: &Log) {
         if log.reject_if_store_is_lost() {
+            self.publish(log);
+        }
+    }
+
+    /// Saves the producer table of the open log, if it should leave the memory.
+    pub(in crate::service) fn save_idle_producers(&self, log: &Log, now: Instant) {
+        if self.producers.save_to_unload(log, now) {
+            // The sync may have failed.
             self.publish(log);
         }
     }

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use tokio::sync::watch;
 
@@ -237,6 +238,19 @@ impl Slots {
         }
     }
 
+    /// Unloads idle producer tables if the tables exceed their budget, and warns if that isn't enough.
+    pub(super) fn unload_idle_producers(&self) {
+        let budget = &self.directory.producer_budget;
+        let now = Instant::now();
+        if budget.is_exceeded() {
+            budget.unload_idle(now, self.directory.config.dedup_bytes);
+            for slot in self.directory.open_logs().all().iter().chain([&self.default]) {
+                slot.if_open(|log| slot.save_idle_producers(log, now));
+            }
+        }
+        budget.warn_if_exceeded(now);
+    }
+
     /// Saves the bounds of the logs that this run hasn't opened, if a kill, an older version or a restore has left none.
     fn save_missing_bounds(&self) {
         let Some(catalog) = self.directory.cached() else { return };
@@ -296,6 +310,10 @@ impl LogTable for Slots {
 
     fn n_open(&self) -> usize {
         self.directory.open_logs().len()
+    }
+
+    fn producer_table_bytes(&self) -> u64 {
+        self.directory.producer_budget.used_bytes()
     }
 
     fn accepts_appends(&self) -> bool {

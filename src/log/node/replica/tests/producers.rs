@@ -1,6 +1,7 @@
 //! The applier keeps the producer tables, checkpoints save them, and neither gets ahead of the logs.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::history::{self, History, value_at};
 use super::memory_disk::{End, MemoryDisk};
@@ -8,7 +9,7 @@ use super::node::{self, IDS, apply_all, follow, for_each_end, n_entries};
 use super::random::Random;
 use super::snapshots;
 use crate::log::base::format::producer::ProducerStamp;
-use crate::log::log::producers::{Claim, Content, Decision, KEY_EPOCH, ProducerTable};
+use crate::log::log::producers::{Claim, Content, Decision, IDLE_TIME, KEY_EPOCH, ProducerTable};
 use crate::log::node::replica::{Command, LogCopy, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
 use crate::log::{LogId, NewRecord, Offset};
@@ -242,4 +243,23 @@ fn a_table_beyond_the_budget_is_dropped_once_it_is_saved() {
     assert!(!replica.producer_budget.is_exceeded());
     assert!(!replica.is_open(LOG), "saving the table has opened the log");
     (0..3).for_each(|number| assert_eq!(retry(&replica, number), duplicate(number)));
+}
+
+#[test]
+fn the_idle_table_of_an_open_log_is_dropped_once_it_is_saved() {
+    let history = with_keys(4);
+    let config = ReplicaConfig { producer_bytes: 1, wal_bytes: 1 << 30, ..config(NO_SCAN) };
+    let replica = create(&MemoryDisk::new(true), config);
+    follow(&replica, &history, 2, &mut 0).and_then(|()| replica.checkpoint()).unwrap();
+    follow(&replica, &history, 4, &mut 0).unwrap();
+    let budget = replica.producer_budget();
+    budget.unload_idle(Instant::now() + IDLE_TIME, 0);
+    assert!(budget.is_exceeded(), "an unsaved table is dropped");
+    assert!(!replica.needs_checkpoint(0), "tables in use would cause one checkpoint after another");
+
+    replica.checkpoint().unwrap();
+    budget.unload_idle(Instant::now() + IDLE_TIME, 0);
+    assert!(budget.used_bytes() == 0 && replica.is_open(LOG));
+    follow(&replica, &history, 5, &mut 0).unwrap();
+    (0..4).for_each(|number| assert_eq!(retry(&replica, number), duplicate(number)));
 }
