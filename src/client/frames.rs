@@ -73,7 +73,8 @@ impl Client {
                 accepts_compacted: true,
                 with_producers,
                 accepts_transactions: true,
-                accepts_batches: form == FrameForm::WholeBatches,
+                accepts_batches: form != FrameForm::Expanded,
+                accepts_fast_codecs: form == FrameForm::WholeBatches,
                 only_missing_files: false,
             };
             connection.logs.read_frames(request).await.map_err(Connection::explain)

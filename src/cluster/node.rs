@@ -64,7 +64,7 @@ impl Node {
         listener: impl Listener,
         mut config: NodeConfig,
         limits: NodeLimits,
-        ServerParts { kafka, bucket, vitals }: ServerParts,
+        ServerParts { kafka, bucket, vitals, size_limit }: ServerParts,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
         config.log.max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
@@ -72,6 +72,7 @@ impl Node {
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
         let state = Arc::new(NodeState::new(config, limits, kafka, vitals, thread));
         bucket.map(|bucket| state.bucket.set(bucket));
+        size_limit.map(|max_bytes| state.size_limit.set(max_bytes));
         state.peer_table.load(&state.peer_table_file());
 
         // The peer port is served only afterwards, or peers would take this node for an empty one.

@@ -267,8 +267,8 @@ impl Peers for PeersService {
         let is_old = request.route.is_some_and(|route| route.highest_protocol < TOPICS_PROTOCOL);
         let read = move |log: &Log| {
             let range = Offset(request.start)..Offset(request.end);
-            log.read_frames_as(range, FrameForm::accepted(request.accepts_batches))
-                .map(peers::Frames::from)
+            let form = FrameForm::accepted(request.accepts_batches, request.accepts_fast_codecs);
+            log.read_frames_as(range, form).map(peers::Frames::from)
         };
         let frames = match self.read(request.route, request.log, read).await {
             Ok(frames) if is_old && frames.compacted_to > 0 => {

@@ -9,7 +9,7 @@ use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::{Copied, Outcome};
 use crate::log::copies::backup::LogCopy;
-use crate::log::{Cursor, FrameForm, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
+use crate::log::{Cursor, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::text::time::now_us;
 
 /// The copy of a compacted log fails once it has been extended this often without coming closer to being whole.
@@ -255,12 +255,13 @@ impl BackupPass<'_> {
         report: &mut Copied,
     ) -> Result<(), BackupError> {
         let source = self.source;
+        let form = copy.form();
         let mut from = copy.offsets().end;
         thread::scope(|scope| {
             let (sender, received) = mpsc::sync_channel(0);
             scope.spawn(move || {
                 while from < end {
-                    let mut frames = source.frames_as(log, from..end, FrameForm::WholeBatches);
+                    let mut frames = source.frames_as(log, from..end, form);
                     let stops = frames.as_mut().is_ok_and(|it| it.stop_at_transaction(next_number));
                     let next = frames.as_ref().map_or(end, Frames::end);
                     let is_empty = stops && next == from;

@@ -12,6 +12,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{binary_bytes, counted};
 use crate::cli::reporting::place::Place;
+use crate::cli::reporting::retention_notes::note_fast_codecs;
 use crate::cli::reporting::suggestions::fill_name;
 use crate::cli::reporting::{progress, recovery_notes};
 use crate::cli::system::{log_dir, named_log};
@@ -27,6 +28,9 @@ log or topic. A topic without a setting is compressed if its Kafka producers com
 are packed, too, unless a cursor holds them or --compact-min-lag keeps them. It can be interrupted at any
 time. A server packs its logs by itself, and so does a cluster's node. If packing fails for one log, the
 others are still packed.
+
+For a server with --retain-bytes or --compress, give --compress. Batches of lz4 and snappy otherwise stay
+whole, and a size limit then keeps fewer records.
 
 Examples:
   proglog pack --compress
@@ -88,6 +92,7 @@ pub(crate) fn run(
         return Err(Failure::usage("no log is to be compressed or compacted").hint(hint).into());
     }
 
+    note_fast_codecs(&catalog, named.iter().copied(), args.packing.compress, context);
     let mut exits = Vec::new();
     for entry in named {
         let packed = logs.get_unsettled(&entry.name).and_then(|it| packer.pack(&it, &entry.name));
@@ -142,9 +147,10 @@ fn report(
 impl Packer<'_> {
     fn options(&self, catalog: &Catalog, log: &LogEntry) -> PackOptions {
         let PackingArgs { compress, retain_deletes, compact_memory } = *self.flags;
+        let keeps_fast_codecs = catalog.keeps_fast_codecs(log, compress, None);
         let compress = catalog.is_compressed(log, compress);
         let options = log.settings.pack_options(compress, retain_deletes, compact_memory);
-        PackOptions { layout: catalog.pack_layout(log), ..options }
+        PackOptions { keeps_fast_codecs, layout: catalog.pack_layout(log), ..options }
     }
 
     /// Seals the log, and runs passes until one finds nothing to do.

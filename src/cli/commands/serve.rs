@@ -354,7 +354,7 @@ impl Opening<'_> {
                     metrics,
                     retention,
                     packing,
-                    parts: ServerParts { kafka, bucket, vitals },
+                    parts: ServerParts { kafka, bucket, vitals, size_limit: retention.max_bytes },
                 };
                 LogOpener::Cluster(Box::new(opener))
             }

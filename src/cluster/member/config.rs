@@ -95,6 +95,9 @@ pub(crate) struct ServerParts {
     pub(crate) kafka: KafkaAddresses,
     pub(crate) bucket: Option<Arc<ServedBucket>>,
     pub(crate) vitals: Arc<Vitals>,
+    /// The server's `--retain-bytes`. It decides how records are stored, and a snapshot or a pass may begin before
+    /// retention does.
+    pub(crate) size_limit: Option<u64>,
 }
 
 /// The certificates for mutual TLS between nodes.

@@ -43,6 +43,8 @@ pub(crate) struct NodeState {
     pub(crate) limits: NodeLimits,
     /// Set before the node starts, if it runs with a bucket.
     pub(crate) bucket: OnceLock<Arc<ServedBucket>>,
+    /// Set before the node starts, if its server has a size limit.
+    pub(crate) size_limit: OnceLock<u64>,
     /// Set once the node serves its logs.
     pub(crate) backend: OnceLock<Weak<dyn Backend>>,
     pub(crate) peer_table: Arc<PeerTable>,
@@ -89,6 +91,7 @@ impl NodeState {
             is_stopping: watch::Sender::new(false),
             retention: OnceLock::new(),
             bucket: OnceLock::new(),
+            size_limit: OnceLock::new(),
             backend: OnceLock::new(),
             kafka,
             led_at: locks::Mutex::new(Instant::now()),
@@ -166,6 +169,9 @@ impl NodeState {
             quorum: Default::default(),
         };
 
+        if let Some(max_bytes) = self.size_limit.get() {
+            replica.set_size_limit(*max_bytes);
+        }
         let replica = Arc::new(replica);
         let thread = self.thread.clone();
         let started = Consensus::start(replica, links.clone(), self.config.timing, thread).await;

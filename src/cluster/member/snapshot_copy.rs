@@ -82,7 +82,12 @@ impl Member {
     /// Copies all logs. Returns the snapshot without the records that the cluster has removed meanwhile.
     async fn copy_all(&self, mut snapshot: Checkpoint, leader: u64) -> Result<Checkpoint, Status> {
         let accepts_batches = snapshot.catalog.uses(StoredFeature::CompressedBatches);
-        let source = Source { peer: leader, next_index: snapshot.next_index(), accepts_batches };
+        let source = Source {
+            peer: leader,
+            next_index: snapshot.next_index(),
+            accepts_batches,
+            accepts_fast_codecs: false,
+        };
         if source.next_index <= self.consensus.visible().borrow().next_index {
             return Ok(snapshot);
         }
@@ -202,6 +207,7 @@ impl Member {
         id: LogId,
         mut copy: LogCopy,
     ) -> Result<Filled, Status> {
+        source.accepts_fast_codecs = copy.keeps_fast_codecs();
         let end = copy.missing().end;
         let mut fetched = self.fetch_missing(source, id, copy.missing()).await;
         while let Ok(Some(response @ peers::Frames { lowest_offset: None, .. })) = fetched {

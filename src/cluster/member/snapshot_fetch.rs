@@ -33,6 +33,8 @@ pub(super) struct Source {
     pub(super) next_index: u64,
     /// Whether the snapshot's catalog has the mark for compressed batches, without which no log may get one.
     pub(super) accepts_batches: bool,
+    /// Whether the log that is being copied takes batches of lz4 and snappy whole.
+    pub(super) accepts_fast_codecs: bool,
 }
 
 impl Source {
@@ -43,6 +45,7 @@ impl Source {
             end: range.end.0,
             snapshot_next_index: Some(self.next_index),
             accepts_batches: self.accepts_batches,
+            accepts_fast_codecs: self.accepts_fast_codecs,
             ..FramesRequest::default()
         }
     }
@@ -240,7 +243,12 @@ mod tests {
             ..peers::NodeInfo::default()
         };
         member.links.peer_table.note_gossip(peer.clone());
-        let source = &mut Source { peer: peer.id, next_index: 1, accepts_batches: false };
+        let source = &mut Source {
+            peer: peer.id,
+            next_index: 1,
+            accepts_batches: false,
+            accepts_fast_codecs: false,
+        };
         let mut fetch = Box::pin(member.fetch(source, LogId::default(), Offset(0)..Offset(1)));
         assert!((&mut fetch).now_or_never().is_none(), "it waits for an available peer");
         let unavailable_reason = "its disk hasn't finished a write for 3 s".to_owned();

@@ -102,12 +102,35 @@ impl Catalog {
         log.settings.compress.unwrap_or_else(|| by_default || self.do_producers_compress(log))
     }
 
+    /// Whether the packs and copies of a log keep batches of lz4 and snappy whole, so that no fetch has to compress
+    /// them again. That takes more space. So they are rewritten if the log or the command has `--compress`, and
+    /// wherever a size decides how many records stay: under a size limit, and under a hold.
+    pub(crate) fn keeps_fast_codecs(
+        &self,
+        log: &LogEntry,
+        has_compress_flag: bool,
+        default_size_limit: Option<u64>,
+    ) -> bool {
+        // `compression.type=lz4` turns the same setting on as `--compress` does. Only its text tells them apart.
+        let kafka_type = self.topic_entry(log).and_then(|first| first.compression().kafka_type());
+        let names_fast_codec =
+            kafka_type.and_then(BatchCodec::with_name).is_some_and(BatchCodec::is_fast);
+        let has_compress_setting = log.settings.compress == Some(true) && !names_fast_codec;
+        let is_limited =
+            log.settings.size_limit(default_size_limit).is_some() || log.hold().is_some();
+        !(has_compress_flag || has_compress_setting || is_limited)
+    }
+
     fn do_producers_compress(&self, log: &LogEntry) -> bool {
-        let is_first = log.name.topic() == log.name.as_str();
-        let first = if is_first { Some(log) } else { self.first_partition_of(log) };
-        first.is_some_and(|first| {
+        self.topic_entry(log).is_some_and(|first| {
             first.definition.producer_codec.is_some() && first.compression().follows_producers
         })
+    }
+
+    /// Partition 0 of a log's topic, which has the definition.
+    fn topic_entry<'a>(&'a self, log: &'a LogEntry) -> Option<&'a LogEntry> {
+        let is_first = log.name.topic() == log.name.as_str();
+        if is_first { Some(log) } else { self.first_partition_of(log) }
     }
 }
 
@@ -143,6 +166,31 @@ mod tests {
         assert_eq!(kafka_type(topic(new, None, None)), Some("producer"));
         assert_eq!(kafka_type(topic(old, None, None)), None);
         assert_eq!(kafka_type(topic(old, None, Some("producer"))), Some("producer"));
+    }
+
+    #[test]
+    fn fast_codecs_stay_whole_unless_compression_is_asked_for_or_a_size_is_limited() {
+        let id = LogId::for_new_log(&name("orders"));
+        for (compress, text, retain_bytes, is_kept) in [
+            (None, None, None, true),
+            (None, None, Some(1000), false),
+            (Some(true), Some("lz4"), None, true),
+            (Some(true), Some("snappy"), None, true),
+            (Some(true), Some("lz4"), Some(1000), false),
+            (Some(true), Some("zstd"), None, false),
+            (Some(true), None, None, false),
+        ] {
+            let mut first = topic(id, compress, text);
+            first.definition.producer_codec = Some(Lz4);
+            first.settings.retain_bytes = retain_bytes;
+            let second = LogEntry::new(name("orders~1"), LogId(1), first.settings);
+            let catalog = Catalog::of([LogEntry::default(), first.clone(), second.clone()], []);
+            for log in [&first, &second] {
+                assert_eq!(catalog.keeps_fast_codecs(log, false, None), is_kept, "{first:?}");
+                assert!(!catalog.keeps_fast_codecs(log, true, None), "{first:?}");
+                assert!(!catalog.keeps_fast_codecs(log, false, Some(1000)), "{first:?}");
+            }
+        }
     }
 
     #[test]

@@ -235,7 +235,9 @@ impl BackupDir {
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
         receiver.compresses = self.is_compressed(&entry)?;
-        receiver.layout = self.catalog()?.pack_layout(&entry);
+        let catalog = self.catalog()?;
+        receiver.keeps_fast_codecs = catalog.keeps_fast_codecs(&entry, self.compresses, None);
+        receiver.layout = catalog.pack_layout(&entry);
         let root = self.default.dir().clone();
         Ok(LogCopy::new(receiver, root, is_default, outcomes, entry.numbers))
     }

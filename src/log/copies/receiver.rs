@@ -117,6 +117,8 @@ pub(in crate::log) struct Receiver {
     buffer: WriteBuffer,
     /// Whether all sealed segments are compressed, including those that the source hasn't compressed.
     pub(in crate::log) compresses: bool,
+    /// Whether the copy takes batches of lz4 and snappy whole. Its owner asks the source for that form.
+    pub(in crate::log) keeps_fast_codecs: bool,
     pub(in crate::log) layout: PackLayout,
     /// Whether the frames lose their Raft index.
     pub(in crate::log) is_standalone: bool,
@@ -132,6 +134,7 @@ impl Receiver {
             log,
             buffer,
             compresses: false,
+            keeps_fast_codecs: false,
             layout: PackLayout::default(),
             is_standalone: false,
             source: FrameSource::Foreign,

@@ -152,7 +152,8 @@ pub(super) async fn frames(
 
     let read = || async {
         let range = Offset(message.offset)..Offset(message.end_offset);
-        let frames = log.frames_as(range, FrameForm::accepted(message.accepts_batches)).await?;
+        let form = FrameForm::accepted(message.accepts_batches, message.accepts_fast_codecs);
+        let frames = log.frames_as(range, form).await?;
         let table = if message.with_producers { log.saved_producers().await? } else { Vec::new() };
         Ok((frames, table))
     };

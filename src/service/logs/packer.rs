@@ -399,6 +399,11 @@ impl Packer {
             return Ok(false);
         }
         options.layout = catalog.pack_layout(current);
+        options.keeps_fast_codecs = catalog.keeps_fast_codecs(
+            current,
+            self.config.compress,
+            self.table.default_size_limit(),
+        );
 
         let run = PassRun::new(&*self.table, log, current, &self.temporary);
         let mut packed = run.run(&mut options, stable_before, self.hold_bytes)?;

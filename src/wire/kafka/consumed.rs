@@ -131,7 +131,7 @@ impl ConsumedBatches {
             && header.is_taken_whole(&self.wanted)
             && let Ok(plain) = decompress_as_stored(codec, &sent, self.max_batch_bytes)
         {
-            batch.compressed = codec.is_compact(plain.len()).then_some(sent);
+            batch.compressed = codec.stays_whole(plain.len(), true).then_some(sent);
             batch.records = plain.into();
         } else {
             batch.records = header.decompress(sent, self.max_batch_bytes)?;
@@ -235,8 +235,8 @@ impl ConsumedBatch {
         iter::from_fn(move || self.decode(&mut rest))
     }
 
-    /// The batch as its producer has compressed it, if a pack keeps such a batch whole, and it passes the checks that a
-    /// server makes before it stores one.
+    /// The batch as its producer has compressed it, if a pack may keep such a batch whole, and it passes the checks
+    /// that a server makes before it stores one.
     pub(crate) fn to_storable(&self) -> Option<StorableRecords> {
         let codec = self.codec?;
         let compressed = self.compressed.as_ref()?;

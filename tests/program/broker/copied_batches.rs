@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rustix::process::Signal;
 
-use super::batches::zstd;
+use super::batches::{Codec, lz4, zstd};
 use super::fetcher::{Fetcher, TOPIC, batch_of, create_topic};
 use super::replicated_transactions::{STEADY, purge_wal};
 use super::stored_batches::{batches, lead, run_in};
@@ -15,11 +15,11 @@ use crate::servers::Servers;
 const N_RECORDS: i32 = 100;
 
 /// The batches of an idempotent producer. Each is large enough to stay whole in a pack.
-fn idempotent_batches() -> Vec<Batch> {
+fn idempotent_batches(codec: Codec) -> Vec<Batch> {
     let numbered = (0..).zip(batches(1, N_RECORDS as usize));
     Vec::from_iter(numbered.map(|(number, records)| Batch {
         producer: (7, 0, number * N_RECORDS),
-        ..batch_of(&records, (4, zstd))
+        ..batch_of(&records, codec)
     }))
 }
 
@@ -49,7 +49,7 @@ fn a_restored_backup_serves_the_producers_bytes_and_recognizes_a_retry() {
     let broker = Broker::start();
     let mut producer = broker.connect();
     create_topic(&mut producer, 4);
-    let sent = idempotent_batches();
+    let sent = idempotent_batches((4, zstd));
     let scratch = tempfile::tempdir().expect("a directory");
     let backup = format!("backup {}", scratch.path().display());
     // Each run compares the copy's last record, which is inside a batch.
@@ -76,9 +76,9 @@ fn a_node_that_gets_a_snapshot_serves_the_producers_bytes_and_recognizes_a_retry
     let leader = block_on(servers.leader());
     let late = (leader + 1) % 3;
     let mut producer = Connection::to(&servers.kafka[leader]);
-    create_topic(&mut producer, 4);
+    create_topic(&mut producer, 3);
     assert!(servers.end(late, Signal::TERM));
-    let sent = idempotent_batches();
+    let sent = idempotent_batches((3, lz4));
     produce(&mut producer, &sent);
     purge_wal(&servers, leader);
 

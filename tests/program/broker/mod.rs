@@ -33,6 +33,7 @@
 //! - `compressed_fetches`: who gets which codec, and which of the producers' batches are sent again
 //! - `stored_batches`, `stored_fetches`: a batch that is stored as it came gives every reader the same records
 //! - `copied_batches`: backups, restores and snapshots keep compressed batches whole
+//! - `fast_codecs`: when packs and copies keep batches of lz4 and snappy whole
 //! - `uncompressed_batches`: the same for large batches without compression; their damage, and the size of their copies
 //! - `sizes`: requests above the limit of the server, and records above that of their topic
 //! - `batches`: record batches with each codec, and damaged ones
@@ -52,6 +53,7 @@ mod coordinator;
 mod copied_batches;
 mod definitions;
 mod deletions;
+mod fast_codecs;
 mod fetch_sessions;
 mod fetcher;
 mod fetches;
@@ -62,7 +64,7 @@ mod leaders;
 mod logins;
 mod operations;
 mod patterns;
-mod producer_codecs;
+pub(crate) mod producer_codecs;
 mod replicated_transactions;
 mod requests;
 mod restarts;

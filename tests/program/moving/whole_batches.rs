@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::recorded::replaying_response;
 use super::support::{Move, assert_says, consume, run};
+use crate::broker::producer_codecs::LZ4;
 use crate::kafka::{Batch, Fields, Record, TRANSACTIONAL};
 
 const TOPIC: &str = "orders";
@@ -128,4 +129,21 @@ fn only_batches_that_a_server_would_keep_stay_whole_and_readers_get_the_same_rec
     assert!(consume(&mut moving.serve(&["--compatible-with=0.1.3"]), TOPIC) == in_kafka);
     let info = run(&format!("info --server {}", moving.copy.grpc[0])).success();
     assert_says(&info, "compressed batches are stored");
+}
+
+#[test]
+fn a_batch_of_lz4_stays_whole_unless_the_backup_compresses() {
+    let (attributes, compress) = LZ4;
+    let plain = Sent::whole(100);
+    let records = compress(&Batch::of(&plain.records).records);
+    let history = [plain.changed(|batch| {
+        batch.attributes = attributes;
+        batch.records.clone_from(&records);
+    })];
+    for flag in ["", " --compress"] {
+        let moving = source(&history, |sent| sent.batch.clone());
+        assert_says(&moving.backup(flag).success(), "100 records copied");
+        let stored = stored_bytes(&moving.destination());
+        assert_eq!(stored.windows(records.len()).any(|bytes| bytes == records), flag.is_empty());
+    }
 }

@@ -13,6 +13,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
 use crate::cli::reporting::progress;
+use crate::cli::reporting::retention_notes::note_fast_codecs;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::stop::Stop;
 use crate::locks::Mutex;
@@ -89,6 +90,9 @@ impl<'a> Run<'a> {
             report::warn_of_uncompared(&outcome, &mut warned);
             report::warn_of_lost_deletes(&outcome);
             report::warn_of_missing_ids(&outcome, &previous);
+            if is_first && ended.is_ok() {
+                self.note_new_copy(session);
+            }
             if outcome.has_pruned() && !context.is_json() {
                 context
                     .note(&format!("the backup was pruned ({})", Place::directory(session.path)));
@@ -120,6 +124,15 @@ impl<'a> Run<'a> {
             report::print_failures(&failures, &previous_failures, context);
             failure.map_or(Ok(()), Err)?;
             return Ok(printed?);
+        }
+    }
+
+    /// Says what a server needs to know about a copy. The later runs of a backup don't repeat that.
+    fn note_new_copy(&self, session: Session<'_>) {
+        if (session.backup.is_new || session.options.is_restore)
+            && let Ok(catalog) = session.backup.catalog()
+        {
+            note_fast_codecs(&catalog, catalog.logs(), session.options.compresses, self.context);
         }
     }
 }

@@ -23,11 +23,16 @@ impl BatchCodec {
         }
     }
 
-    /// Whether a batch with this many bytes before compression takes no more space than its records would in the
-    /// compressed blocks of a pack. Snappy and lz4 compress less than zstd does, and a small batch has too little to
-    /// work with.
-    pub(crate) const fn is_compact(self, plain_bytes: usize) -> bool {
-        matches!(self, BatchCodec::Zstd | BatchCodec::Gzip) && plain_bytes >= 8 << 10
+    /// Whether this is a *fast codec*, which trades space for speed. Its batches take about half as much again as their
+    /// records would in the compressed blocks of a pack.
+    pub(crate) const fn is_fast(self) -> bool {
+        matches!(self, BatchCodec::Snappy | BatchCodec::Lz4)
+    }
+
+    /// Whether a pack keeps a batch whole that has this many bytes before compression. A small batch compresses too
+    /// badly for that.
+    pub(crate) const fn stays_whole(self, plain_bytes: usize, keeps_fast_codecs: bool) -> bool {
+        plain_bytes >= 8 << 10 && (keeps_fast_codecs || !self.is_fast())
     }
 
     pub(crate) fn with_name(name: &str) -> Option<BatchCodec> {

@@ -162,15 +162,16 @@ impl StoredBatch {
         self.timestamp_us.max(self.summary.max_timestamp_ms * 1000)
     }
 
-    /// Whether a pack keeps the batch whole. See [`BatchCodec::is_compact`].
-    pub(in crate::log) fn is_compact(&self) -> bool {
-        self.summary.codec.is_some_and(|codec| codec.is_compact(self.summary.plain_bytes))
+    /// Whether a pack keeps the batch whole. See [`BatchCodec::stays_whole`].
+    pub(in crate::log) fn stays_whole(&self, keeps_fast_codecs: bool) -> bool {
+        let plain_bytes = self.summary.plain_bytes;
+        self.summary.codec.is_some_and(|codec| codec.stays_whole(plain_bytes, keeps_fast_codecs))
     }
 
     /// Whether a copy may take the batch whole. A copy has to find the transactions in its frames, and looks for them
     /// only in those of records.
-    pub(in crate::log) fn is_copied_whole(&self) -> bool {
-        self.is_compact() && self.transaction == 0
+    pub(in crate::log) fn is_copied_whole(&self, keeps_fast_codecs: bool) -> bool {
+        self.stays_whole(keeps_fast_codecs) && self.transaction == 0
     }
 
     /// Returns the frame in three parts, so that the records in the middle aren't copied.

@@ -138,7 +138,7 @@ impl KafkaCopy {
         Ok(Ok(()))
     }
 
-    /// Adds a compact batch after all other records, as its producer has compressed it. Returns `false` if its records
+    /// Adds a large batch after all other records, as its producer has compressed it. Returns `false` if its records
     /// have to be added one by one instead. `backup` is the directory that has this copy.
     pub(crate) fn put_batch(
         &mut self,
@@ -146,7 +146,11 @@ impl KafkaCopy {
         offset: Offset,
         records: &StorableRecords,
     ) -> Result<bool, LogError> {
-        if !self.encoder.accepts_whole(offset, records) {
+        let summary = records.summary();
+        let keeps_fast_codecs = self.copy.receiver.keeps_fast_codecs;
+        let stays_whole =
+            summary.codec.is_some_and(|it| it.stays_whole(summary.plain_bytes, keeps_fast_codecs));
+        if !stays_whole || !self.encoder.accepts_whole(offset, records) {
             return Ok(false);
         }
         backup.mark_batches()?;
@@ -154,7 +158,7 @@ impl KafkaCopy {
         self.skip_to(offset);
         self.encoder.encode_whole(offset, records, &mut self.frames.bytes);
         self.frames.has_batches = true;
-        self.frames.next = offset.plus(records.summary().n_records);
+        self.frames.next = offset.plus(summary.n_records);
         if self.frames.bytes.len() >= WRITE_BYTES {
             self.flush()?;
         }

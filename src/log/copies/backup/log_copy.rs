@@ -12,7 +12,7 @@ use crate::log::copies::receiver::Receiver;
 use crate::log::log::Log;
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
-use crate::log::single::reading::frames::{Frames, tag_before};
+use crate::log::single::reading::frames::{FrameForm, Frames, tag_before};
 use crate::log::single::transactions::{Numbers, Outcomes};
 
 /// With `--follow`, a backup compacts a log again once the log has doubled in size and has grown by at least this much.
@@ -73,6 +73,11 @@ impl LogCopy {
 
     pub(crate) fn offsets(&self) -> Range<Offset> {
         self.log().first_local()..self.receiver.next()
+    }
+
+    /// The form in which the copy wants its source's frames.
+    pub(crate) const fn form(&self) -> FrameForm {
+        FrameForm::of_copy(self.receiver.keeps_fast_codecs)
     }
 
     /// See [`Frames::previous_tag`].
@@ -222,6 +227,7 @@ impl LogCopy {
         let settings = entry.settings;
         let mut options =
             settings.pack_options(self.receiver.compresses, None, DEFAULT_COMPACT_MEMORY_BYTES);
+        options.keeps_fast_codecs = self.receiver.keeps_fast_codecs;
         options.layout = self.receiver.layout;
         options.compact &= may_compact && self.is_whole();
 

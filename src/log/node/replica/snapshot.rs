@@ -46,6 +46,11 @@ impl LogCopy {
         self.receiver.next()..self.offsets.end
     }
 
+    /// Whether the copy takes batches of lz4 and snappy whole.
+    pub(crate) const fn keeps_fast_codecs(&self) -> bool {
+        self.receiver.keeps_fast_codecs
+    }
+
     /// Whether the log has to be copied again with [`Replica::copy_afresh`], instead of appending these frames.
     pub(crate) fn is_stale_for(&self, frames: &Frames) -> bool {
         let continues_own = self.receiver.log.first_readable() > self.offsets.start;
@@ -199,6 +204,8 @@ impl Replica {
         let log = open_unsynced(&dir, LogConfig { initial_offset, observer: None, ..config })?;
         let mut receiver = Receiver::new(Arc::new(log));
         receiver.compresses = compresses;
+        receiver.keeps_fast_codecs =
+            catalog.keeps_fast_codecs(entry, self.compresses(), self.size_limit());
         receiver.layout = catalog.pack_layout(entry);
         let offsets = extent.first_local..extent.append_offset;
         let stable = extent.stable_offset(entry.numbers.stable_limit());

@@ -79,7 +79,7 @@ impl FrameCopy<'_> {
             return None;
         }
         let (frame, _) = split_frame(bytes).ok()?;
-        StoredFrame::decode(frame).filter(|stored| stored.batch.is_copied_whole())
+        StoredFrame::decode(frame).filter(|stored| stored.batch.is_copied_whole(true))
     }
 
     /// Adds a stored batch, with the header fields that its first record would get.

@@ -48,6 +48,8 @@ pub struct PackOptions {
     pub(crate) trimmed_to: Offset,
     /// The segments that begin below this offset are compressed even without `compress`.
     pub(crate) compress_to: Offset,
+    /// Whether stored batches of lz4 and snappy stay whole. See `Catalog::keeps_fast_codecs`.
+    pub(crate) keeps_fast_codecs: bool,
     pub(crate) layout: PackLayout,
 }
 
@@ -66,6 +68,7 @@ impl Default for PackOptions {
             now_us: None,
             trimmed_to: Offset(0),
             compress_to: Offset(0),
+            keeps_fast_codecs: false,
             layout: PackLayout::default(),
         }
     }

@@ -373,9 +373,10 @@ impl<'a> PackPass<'a> {
         let unless_removed = |error| self.view.unless_removed(segment.base, error);
         let files = segment.files().map_err(unless_removed)?;
         let keeps_batches = new.head().is_compressed && filter.is_none();
-        let trimmed_to = self.options.trimmed_to;
-        let takes_whole =
-            |batch: &StoredBatch| keeps_batches && batch.offset >= trimmed_to && batch.is_compact();
+        let PackOptions { trimmed_to, keeps_fast_codecs, .. } = self.options;
+        let takes_whole = |batch: &StoredBatch| {
+            keeps_batches && batch.offset >= trimmed_to && batch.stays_whole(keeps_fast_codecs)
+        };
 
         segment.for_each_frame(&files, takes_whole, |item| {
             let written = match item {

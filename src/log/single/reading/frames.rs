@@ -24,12 +24,20 @@ pub(crate) enum FrameForm {
     /// A batch that a copy can store as it is keeps its one frame, if the range has all of it. Only a caller that
     /// appends the frames to a copy may ask for this form.
     WholeBatches,
+    /// Like `WholeBatches`, but batches of lz4 and snappy are expanded, so that the copy takes less space.
+    /// Version 0.1.7 asks for this form, and rejects the other.
+    CompactBatches,
 }
 
 impl FrameForm {
-    /// The form for a caller that does or doesn't accept whole batches.
-    pub(crate) const fn accepted(accepts_batches: bool) -> FrameForm {
-        if accepts_batches { FrameForm::WholeBatches } else { FrameForm::Expanded }
+    /// The form for a copy that does or doesn't keep batches of lz4 and snappy whole.
+    pub(crate) const fn of_copy(keeps_fast_codecs: bool) -> FrameForm {
+        if keeps_fast_codecs { FrameForm::WholeBatches } else { FrameForm::CompactBatches }
+    }
+
+    /// The form that a request with these fields asks for.
+    pub(crate) const fn accepted(accepts_batches: bool, accepts_fast_codecs: bool) -> FrameForm {
+        if accepts_batches { FrameForm::of_copy(accepts_fast_codecs) } else { FrameForm::Expanded }
     }
 }
 
@@ -168,9 +176,11 @@ impl Frames {
         form: FrameForm,
         mut collector: Option<&mut BlockCollector>,
     ) -> Result<(), LogError> {
-        let keeps_batches = form == FrameForm::WholeBatches && self.compacted_to <= ONLY_GAPS;
-        let takes_whole =
-            |batch: &StoredBatch| keeps_batches && batch.end() <= end && batch.is_copied_whole();
+        let keeps_batches = form != FrameForm::Expanded && self.compacted_to <= ONLY_GAPS;
+        let keeps_fast_codecs = form == FrameForm::WholeBatches;
+        let takes_whole = |batch: &StoredBatch| {
+            keeps_batches && batch.end() <= end && batch.is_copied_whole(keeps_fast_codecs)
+        };
         let mut count = 0.0;
         while self.next < end {
             let record = match scan.next_item(takes_whole).transpose()? {

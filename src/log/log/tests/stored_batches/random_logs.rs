@@ -184,12 +184,12 @@ fn a_run_has_no_records_from_before_a_tail_truncation() {
 }
 
 /// Copies a log in steps that end at these offsets, each into packs of its own, which are merged at the end. The
-/// second step gets no whole batches, as if an older version had run it.
+/// second step gets no whole batches, and the third none of lz4 or snappy, as if older versions had run them.
 fn copy_of(source: &LogReader, ends: &[Offset]) -> TempDir {
     let (dir, log) = new_log(LogConfig::default());
     let mut copy = Receiver::new(Arc::new(log));
     for (step, end) in ends.iter().enumerate() {
-        let form = FrameForm::accepted(step != 1);
+        let form = FrameForm::accepted(step != 1, step != 2);
         while copy.next() < *end {
             copy.append(&source.frames_as(copy.next()..*end, form).unwrap()).unwrap();
         }

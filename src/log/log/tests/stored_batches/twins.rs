@@ -165,19 +165,23 @@ fn uncompressed_batch_of(n_bytes: usize) -> Sample {
 }
 
 #[test]
-fn a_pack_keeps_only_large_batches_of_zstd_and_gzip_whole_and_none_with_trimmed_records() {
+fn a_pack_keeps_large_batches_without_trimmed_records_whole_and_fast_codecs_only_on_request() {
     use BatchCodec::{Gzip, Lz4, Snappy, Zstd};
     let random = &mut Random::new(1);
     let kinds = [(Zstd, 110), (Zstd, 110), (Gzip, 110), (Lz4, 110), (Snappy, 110), (Zstd, 20)];
     let samples = kinds.map(|(codec, n_records)| Sample::random(random, 0, n_records, Some(codec)));
-    let twins = Twins::of(&samples, &LogConfig::default());
-    twins.pack(&PackOptions { compress: true, trimmed_to: Offset(50), ..PackOptions::default() });
-    twins.compare(random, "after a trim");
-    let is_whole = |offset| twins.mixed.view().stored_batch_at(Offset(offset)).unwrap().is_some();
-    assert_eq!(
-        [100, 110, 220, 330, 440, 550].map(is_whole),
-        [false, true, true, false, false, false]
-    );
+    let options = PackOptions { compress: true, trimmed_to: Offset(50), ..PackOptions::default() };
+    for keeps_fast_codecs in [false, true] {
+        let twins = Twins::of(&samples, &LogConfig::default());
+        twins.pack(&PackOptions { keeps_fast_codecs, ..options.clone() });
+        twins.compare(random, "after a trim");
+        let is_whole =
+            |offset| twins.mixed.view().stored_batch_at(Offset(offset)).unwrap().is_some();
+        assert_eq!(
+            [100, 110, 220, 330, 440, 550].map(is_whole),
+            [false, true, true, keeps_fast_codecs, keeps_fast_codecs, false]
+        );
+    }
 }
 
 #[test]

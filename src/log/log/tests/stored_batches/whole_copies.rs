@@ -24,7 +24,8 @@ fn new_copy() -> (TempDir, Receiver) {
     (dir, copy)
 }
 
-/// A log with batches of 200 records each, of which a pack keeps those at 0, 400 and 1,000. The last batch is small.
+/// A log with batches of 200 records each, of which a pack keeps those at 0, 400 and 1,000, and may keep the one of lz4
+/// at 200. The last batch is small.
 fn source() -> (TempDir, Log) {
     let (dir, log) = new_log();
     let random = &mut Random::new(1);
@@ -72,10 +73,14 @@ fn a_copy_has_the_same_records_and_tags_and_counts_no_more_than_its_source() {
     for is_packed in [false, true] {
         if is_packed {
             log.seal().unwrap();
-            log.pack(&PackOptions { compress: true, ..PackOptions::default() }).unwrap();
+            let options =
+                PackOptions { compress: true, keeps_fast_codecs: true, ..PackOptions::default() };
+            log.pack(&options).unwrap();
         }
         assert!(batches_in(&log.read_frames(Offset(0)..Offset(1207)).unwrap()).is_empty());
-        assert_eq!(offsets_of_batches(&whole(&log, 1..1199)), [400], "a CUT batch is whole");
+        assert_eq!(offsets_of_batches(&whole(&log, 1..1199)), [200, 400], "a CUT batch is whole");
+        let compact = log.read_frames_as(Offset(0)..Offset(1207), FrameForm::CompactBatches);
+        assert_eq!(offsets_of_batches(&compact.unwrap()), [0, 400, 1000]);
 
         let (dir, mut copy) = new_copy();
         for range in [0..200, 200..1200, 1200..1207] {
@@ -87,7 +92,7 @@ fn a_copy_has_the_same_records_and_tags_and_counts_no_more_than_its_source() {
             copy.append(&frames).unwrap();
         }
         copy.end_pack().unwrap();
-        assert_eq!(offsets_of_batches(&whole(&copy.log, 0..1207)), [0, 400, 1000]);
+        assert_eq!(offsets_of_batches(&whole(&copy.log, 0..1207)), [0, 200, 400, 1000]);
         assert!(all_records(&copy.log) == all_records(&log));
         assert_eq!(verify(dir.path(), &|_| {}).unwrap().verdict(), Verdict::Sound);
         let count =

@@ -1,0 +1,130 @@
+//! Packs and copies keep batches of lz4 and snappy whole, unless `--compress` is given or a size is limited.
+
+use std::fs;
+use std::path::Path;
+
+use proglog::log::{CatalogReader, LogName};
+use rustix::process::Signal;
+
+use super::backups::{run, run_in};
+use super::batches::{Codec, snappy_in_blocks};
+use super::fetcher::{Fetcher, TOPIC, batch_of, compressible, create_topic};
+use super::producer_codecs::{LZ4, learned};
+use super::replicated_transactions::{STEADY, purge_wal};
+use super::stored_batches::files_in;
+use super::support::{Broker, block_on, until, until_tick};
+use crate::kafka::{Batch, Connection};
+use crate::servers::Servers;
+
+const NOTE: &str = "A server with --retain-bytes needs this command's --compress";
+
+/// Produces a batch that is large enough to stay whole.
+fn produce(producer: &mut Connection, codec: Codec) -> Batch {
+    let batch = batch_of(&compressible(100), codec);
+    producer.produce(TOPIC, &batch.encode()).expect("stored");
+    batch
+}
+
+/// Whether a directory has the producer's bytes.
+fn has_whole(dir: &Path, batch: &Batch) -> bool {
+    let mut files = files_in(dir).into_iter().filter_map(|path| fs::read(path).ok());
+    files.any(|file| file.windows(batch.records.len()).any(|bytes| bytes == batch.records))
+}
+
+fn has_pack(dir: &Path) -> Option<()> {
+    let reader = CatalogReader::open(dir).ok()?;
+    let catalog = reader.load().ok()?;
+    let log = reader.read(catalog.get(&LogName::new(TOPIC).ok()?).ok()?).ok()?;
+    (log.pack_status().n_packs > 0).then_some(())
+}
+
+/// Checks what a server with these flags makes of a batch of lz4, in a topic on which a command has run.
+fn assert_packed(flags: &[&str], command: &str, stays_whole: bool) {
+    let broker = Broker::start_with(flags);
+    for command in [format!("topics create {TOPIC} --segment-bytes 1KiB").as_str(), command] {
+        block_on(broker.0.run(0, command)).expect(command);
+    }
+    let mut producer = broker.connect();
+    let batch = produce(&mut producer, LZ4);
+    // This batch seals the segment of the first.
+    producer.produce(TOPIC, &batch_of(&compressible(20), LZ4).encode()).expect("stored");
+
+    let dir = broker.0.log_dir(0);
+    until_tick("the server packs", || has_pack(&dir));
+    assert_eq!(has_whole(&dir, &batch), stays_whole, "{flags:?} {command}");
+    let fetched = Fetcher::new(broker.address(), "kgo").fetch(0).expect("records").remove(0);
+    assert!(!stays_whole || fetched.sent == batch.records, "the batch was compressed AGAIN");
+}
+
+#[test]
+fn a_server_packs_a_batch_of_lz4_whole_and_serves_the_producers_bytes() {
+    assert_packed(&[], &format!("topics set {TOPIC} --retain-age unlimited"), true);
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_server_rewrites_a_batch_of_lz4_under_a_size_limit_a_hold_or_compress() {
+    let describe = format!("topics describe {TOPIC}");
+    assert_packed(&["--compress"], &describe, false);
+    assert_packed(&["--retain-bytes=1GiB"], &describe, false);
+    assert_packed(&[], &format!("topics set {TOPIC} --compress"), false);
+    assert_packed(&[], &format!("topics set {TOPIC} --retain-bytes 1GiB"), false);
+    assert_packed(&[], &format!("--log {TOPIC} cursors set reader 0 --hold"), false);
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn pack_backup_and_restore_keep_the_batches_and_say_so_unless_they_get_compress() {
+    let cases: [(Codec, &str); 3] = [(LZ4, ""), ((2, snappy_in_blocks), ""), (LZ4, " --compress")];
+    for (codec, flag) in cases {
+        let mut broker = Broker::start();
+        create_topic(&mut broker.connect(), codec.0);
+        let batch = produce(&mut broker.connect(), codec);
+        let source = broker.0.log_dir(0);
+        let read = |dir: &Path| run_in(dir, &format!("read --log {TOPIC} --output json")).success();
+        let records = read(&source);
+        let check = |dir: &Path, command: String| {
+            let ran = run_in(dir, &format!("{command}{flag}"));
+            assert_eq!(ran.stderr.contains(NOTE), flag.is_empty(), "{command}: {}", ran.stderr);
+            ran.success();
+            assert_eq!(has_whole(dir, &batch), flag.is_empty(), "{command}{flag}");
+            assert_eq!(read(dir), records);
+        };
+
+        let scratch = tempfile::tempdir().expect("a directory");
+        let [of_server, whole, restored] =
+            ["of-server", "whole", "restored"].map(|name| scratch.path().join(name));
+        let backup = format!("backup {} --server {}", of_server.display(), broker.0.grpc[0]);
+        let ran = run(&format!("{backup}{flag}"));
+        assert_eq!(ran.stderr.contains(NOTE), flag.is_empty(), "{}", ran.stderr);
+        assert_eq!(has_whole(&of_server, &batch), flag.is_empty());
+        assert_eq!(read(&of_server), records);
+        assert_eq!(run(&backup).stderr, "", "a later run repeats the note");
+
+        assert!(broker.0.end(0, Signal::TERM));
+        run_in(&source, &format!("backup {}", whole.display())).success();
+        check(&restored, format!("restore {}", whole.display()));
+        check(&source, format!("pack --log {TOPIC}"));
+    }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_node_with_a_size_limit_rewrites_the_batches_of_a_snapshot() {
+    let mut servers = block_on(Servers::with_kafka(3, &[STEADY, "--wal-bytes=32KiB"]));
+    let leader = block_on(servers.leader());
+    let late = (leader + 1) % 3;
+    let mut producer = Connection::to(&servers.kafka[leader]);
+    producer.create_topic(TOPIC, 1, &[]).expect("created");
+    assert!(servers.end(late, Signal::TERM));
+    let batch = produce(&mut producer, LZ4);
+    assert_eq!(learned(&servers, leader, TOPIC), "lz4");
+    purge_wal(&servers, leader);
+
+    servers.flags[late].push("--retain-bytes=1GiB".to_owned());
+    servers.start_one(late);
+    until("a snapshot", || servers.said(late).contains("a snapshot was installed").then_some(()));
+    assert!(has_whole(&servers.log_dir(leader), &batch));
+    assert!(has_pack(&servers.log_dir(late)).is_some());
+    assert!(!has_whole(&servers.log_dir(late), &batch));
+}
