@@ -13,12 +13,11 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{self, FileId, StorageFile};
 use crate::log::base::types::{CatalogError, LogError};
 
-/// Up to this size, replacing the file writes no more pages than appending does. Such a file never has a tail, which
-/// older versions couldn't read.
+/// Up to this size, replacing the file writes no more pages than appending does.
 const MAX_REPLACED_BYTES: u64 = 4 << 10;
 
-/// With transactional ids, even a small file gets a tail of up to this size. Appending takes one sync and replacing
-/// takes two, and each transaction waits for several changes.
+/// With cursors or transactional ids, even a small file gets a tail of up to this size. Appending takes one sync and
+/// replacing takes two, and a client waits for each commit. Every version since 0.1.3 reads such a tail.
 const SMALL_TAIL_BYTES: u64 = 256 << 10;
 
 /// In a large file, the tail stays shorter than the first item.
@@ -102,8 +101,14 @@ impl Version {
     pub(super) fn may_append(&self, item: &[u8]) -> bool {
         let tail_bytes = self.n_bytes - self.first_bytes + item.len() as u64;
         let is_large = self.first_bytes > MAX_REPLACED_BYTES && tail_bytes < self.first_bytes;
-        let is_busy = self.catalog.n_transactional_ids() > 0 && tail_bytes < SMALL_TAIL_BYTES;
-        self.is_own && (is_large || is_busy) && matches!(self.file.is_hard_linked(), Ok(false))
+        self.is_own
+            && (is_large || (tail_bytes < SMALL_TAIL_BYTES && self.expects_commits()))
+            && matches!(self.file.is_hard_linked(), Ok(false))
+    }
+
+    fn expects_commits(&self) -> bool {
+        self.catalog.n_transactional_ids() > 0
+            || self.catalog.logs().any(|log| log.cursors().next().is_some())
     }
 
     /// Appends the item that leads to `catalog`, and syncs it.

@@ -1,4 +1,4 @@
-//! A server appends its changes to a large catalog: no acknowledged one is lost, whatever fails.
+//! A server appends its changes to its catalog: no acknowledged one is lost, whatever fails.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,6 +19,9 @@ const EIO: i32 = 5;
 
 /// The cursors of a commit take several pages, and a third of the first item.
 const CURSORS_PER_COMMIT: usize = 6;
+
+/// These cursors alone take more than the 256 KiB that the tail of a small catalog may have.
+const CURSORS_PER_LARGE_COMMIT: usize = 66;
 
 /// A server whose catalog is large enough for a tail.
 struct Server {
@@ -100,6 +103,7 @@ fn names(name: &str, n_cursors: usize) -> impl Iterator<Item = String> {
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Commit(&'static str),
+    LargeCommit(&'static str),
     Delete(&'static str),
     CommitBeside(&'static str),
     Close,
@@ -110,8 +114,8 @@ const STEPS: [(Step, bool); 9] = [
     (Step::Commit("a"), true),
     (Step::Delete("a-0"), true),
     (Step::Commit("b"), true),
-    // The tail would be longer than the first item.
-    (Step::Commit("c"), false),
+    // The tail would be too long.
+    (Step::LargeCommit("c"), false),
     (Step::Commit("d"), true),
     (Step::CommitBeside("other"), false),
     // The file is another process's.
@@ -125,6 +129,9 @@ impl Step {
         let log = LogName::default();
         match self {
             Step::Commit(name) => server.commit(name).await.is_ok(),
+            Step::LargeCommit(name) => {
+                commit(&server.logs, name, CURSORS_PER_LARGE_COMMIT).await.is_ok()
+            }
             Step::Delete(name) => {
                 server.logs.delete_cursor(&log, None, name.to_owned(), Expected::Any).await.is_ok()
             }
@@ -136,6 +143,7 @@ impl Step {
     fn applied_to(self, mut cursors: BTreeSet<String>) -> BTreeSet<String> {
         match self {
             Step::Commit(name) => cursors.extend(names(name, CURSORS_PER_COMMIT)),
+            Step::LargeCommit(name) => cursors.extend(names(name, CURSORS_PER_LARGE_COMMIT)),
             Step::Delete(name) => drop(cursors.remove(name)),
             Step::CommitBeside(name) => drop(cursors.insert(name.to_owned())),
             Step::Close => {}

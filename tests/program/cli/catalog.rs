@@ -112,6 +112,18 @@ fn commands_on_the_directory_see_the_tail_beside_a_server_and_after_its_kill() {
 }
 
 #[test]
+fn a_commit_is_appended_to_a_small_catalog_too_and_survives_a_kill() {
+    let place = Place::new();
+    place.run("logs create a").success();
+    place.run_with("--log a append", b"one\ntwo\n").success();
+    let server = place.serve();
+    assert!((1..=2).all(|number| commit(server.http, "c", number, 1)));
+    server.stop(Signal::KILL);
+    assert!(has_tail(&place), "the commit has REPLACED the file");
+    assert_eq!(number_in(&place.run(LIST).success(), "c"), Some(2), "LOST");
+}
+
+#[test]
 fn a_torn_change_is_ignored_and_the_next_writer_warns() {
     let place = place_with_large_catalog();
     let server = place.serve();
