@@ -12,7 +12,7 @@
 //!   It appears in no message and in no `Debug` output. The files that Kafka's own clients share with `backup` are
 //!   read whatever their permissions, and the user is told if those are too open.
 //! - The crypto provider is chosen here and passed explicitly. Nothing depends on a process-wide default.
-//! - A key is for one algorithm. The header of a token can't choose another.
+//! - A key is for the algorithms of its kind, or for the one that it names. The header of a token can't choose another.
 //! - Whatever isn't understood is rejected: unknown keys, claims of the wrong type, invalid rules in an ACL. With an
 //!   ACL, everything that no rule allows is denied.
 //! - A failed reload changes nothing: the previous configuration stays in use.

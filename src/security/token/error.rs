@@ -24,7 +24,9 @@ pub enum TokenError {
     #[error("the token's header has `crit`")]
     Critical,
     /// The token is signed with an unknown algorithm, or not at all.
-    #[error("the token's algorithm is none of EdDSA, ES256, RS256, HS256")]
+    #[error(
+        "the token's algorithm is none of EdDSA, ES256, ES384, RS256/384/512, PS256/384/512, HS256"
+    )]
     UnknownAlgorithm,
     /// No key is for the token's algorithm, or not the key that the token names.
     #[error("no key is for the token's algorithm")]

@@ -69,12 +69,12 @@ impl Jwks {
     }
 
     pub(super) fn usable(&self) -> Result<UsableKeys, String> {
-        self.select("EdDSA (Ed25519), ES256, RS256 or HS256", |jwk| jwk.key())
+        self.select("Ed25519, P-256, P-384, RSA or HS256", |jwk| jwk.key())
     }
 
     /// Like [`Jwks::usable`], but skips shared secrets.
     pub(super) fn public(&self) -> Result<UsableKeys, String> {
-        self.select("EdDSA (Ed25519), ES256 or RS256", |jwk| match jwk.algorithm()? {
+        self.select("Ed25519, P-256, P-384 or RSA", |jwk| match jwk.algorithm()? {
             Algorithm::Hs256 => Err("it is a shared secret, which only a file may hold".into()),
             _ => jwk.key(),
         })
@@ -121,32 +121,45 @@ impl Jwk<'_> {
         if self.0.contains_key("d") {
             return Err("it has a private part, `d`, which doesn't belong here".into());
         }
-        let key = match algorithm {
+        let mut key = match algorithm {
             Algorithm::EdDsa => VerificationKey::ed25519(&self.bytes("x")?),
-            Algorithm::Es256 => {
-                let x = self.bytes("x")?;
-                let y = self.bytes("y")?;
-                if x.len() != 32 || y.len() != 32 {
-                    return Err("its `x` and `y` have to have 32 bytes".into());
-                }
-                VerificationKey::p256(&[&[4][..], &x, &y].concat())
-            }
-            Algorithm::Rs256 => VerificationKey::rsa(&self.bytes("n")?, &self.bytes("e")?),
+            Algorithm::Es256 => VerificationKey::p256(&self.point(32)?),
+            Algorithm::Es384 => VerificationKey::p384(&self.point(48)?),
+            Algorithm::Rs256
+            | Algorithm::Rs384
+            | Algorithm::Rs512
+            | Algorithm::Ps256
+            | Algorithm::Ps384
+            | Algorithm::Ps512 => VerificationKey::rsa(&self.bytes("n")?, &self.bytes("e")?),
             Algorithm::Hs256 => VerificationKey::secret(&self.bytes("k")?),
         }?;
+        if self.member("alg").is_some() {
+            key.algorithms = vec![algorithm];
+        }
         Ok(match self.text("kid")? {
             Some(kid) => key.named(kid.to_owned()),
             None => key,
         })
     }
 
-    /// Finds the algorithm of the key.
+    /// Returns the uncompressed point of a key whose coordinates have `n_bytes` each.
+    fn point(&self, n_bytes: usize) -> Result<Vec<u8>, String> {
+        let x = self.bytes("x")?;
+        let y = self.bytes("y")?;
+        if x.len() != n_bytes || y.len() != n_bytes {
+            return Err(format!("its `x` and `y` have to have {n_bytes} bytes"));
+        }
+        Ok([&[4][..], &x, &y].concat())
+    }
+
+    /// Finds the algorithm that the key names, or else the first one of its kind.
     fn algorithm(&self) -> Result<Algorithm, String> {
-        let algorithm = match (self.text("kty")?, self.text("crv")?) {
-            (Some("OKP"), Some("Ed25519")) => Algorithm::EdDsa,
-            (Some("EC"), Some("P-256")) => Algorithm::Es256,
-            (Some("RSA"), _) => Algorithm::Rs256,
-            (Some("oct"), _) => Algorithm::Hs256,
+        let of_kind: &[Algorithm] = match (self.text("kty")?, self.text("crv")?) {
+            (Some("OKP"), Some("Ed25519")) => &[Algorithm::EdDsa],
+            (Some("EC"), Some("P-256")) => &[Algorithm::Es256],
+            (Some("EC"), Some("P-384")) => &[Algorithm::Es384],
+            (Some("RSA"), _) => &Algorithm::OF_RSA,
+            (Some("oct"), _) => &[Algorithm::Hs256],
             _ => return Err("its `kty` or `crv` is for no algorithm that is supported".into()),
         };
         if self.text("use")?.is_some_and(|purpose| purpose != "sig") {
@@ -158,10 +171,11 @@ impl Jwk<'_> {
         if !self.member("key_ops").is_none_or(verifies) {
             return Err("its `key_ops` don't have `verify`".into());
         }
-        if self.text("alg")?.is_some_and(|name| name != algorithm.name()) {
-            return Err(format!("its `alg` isn't {algorithm}"));
-        }
-        Ok(algorithm)
+        let Some(name) = self.text("alg")? else { return Ok(of_kind[0]) };
+        of_kind.iter().copied().find(|algorithm| algorithm.name() == name).ok_or_else(|| {
+            let names = Vec::from_iter(of_kind.iter().map(|algorithm| algorithm.name()));
+            format!("its `alg` isn't {}", names.join(" or "))
+        })
     }
 
     fn member(&self, name: &str) -> Option<&Value> {

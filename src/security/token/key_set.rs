@@ -43,7 +43,7 @@ pub(super) fn candidates<'a>(
     algorithm: Algorithm,
     kid: Option<&str>,
 ) -> Result<Vec<&'a VerificationKey>, TokenError> {
-    let fitting = keys.clone().filter(|key| key.algorithm == algorithm);
+    let fitting = keys.clone().filter(|key| key.algorithms.contains(&algorithm));
     let may_have_signed = |key: &&VerificationKey| {
         key.kid.as_deref().zip(kid).is_none_or(|(own, named)| own == named)
     };

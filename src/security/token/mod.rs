@@ -1,8 +1,8 @@
 //! Bearer tokens (JWT, RFC 7519): verified with keys from files or from an identity provider, and issued.
 //!
-//! There are only four algorithms, one for each kind of key: EdDSA (Ed25519), ES256 (P-256), RS256 (RSA) and HS256 (a
-//! shared secret). A token is checked in this order, and rejected at the first failure: its length, its header, a key
-//! for it, the signature, the claims. The claims aren't even decoded before the signature is verified.
+//! The kind of a key decides its algorithms: EdDSA (Ed25519), ES256 (P-256), ES384 (P-384), RS256 to PS512 (RSA) and
+//! HS256 (a shared secret). A token is checked in this order, and rejected at the first failure: its length, its
+//! header, a key for it, the signature, the claims. The claims aren't even decoded before the signature is verified.
 
 mod algorithm;
 mod claims;

@@ -1,8 +1,9 @@
-//! Keys that verify tokens, each for one algorithm.
+//! Keys that verify tokens, each with its algorithms.
 
 use jsonwebtoken::DecodingKey;
 use x509_parser::oid_registry::{
-    OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_PKCS1_RSAENCRYPTION, OID_SIG_ED25519,
+    OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_NIST_EC_P384, OID_PKCS1_RSAENCRYPTION,
+    OID_SIG_ED25519,
 };
 use x509_parser::prelude::FromDer;
 use x509_parser::public_key::PublicKey;
@@ -18,7 +19,7 @@ const RSA_BITS: std::ops::RangeInclusive<usize> = 2048..=8192;
 /// A key that verifies tokens.
 #[derive(Clone, Debug)]
 pub(super) struct VerificationKey {
-    pub(super) algorithm: Algorithm,
+    pub(super) algorithms: Vec<Algorithm>,
     /// The id by which tokens name the key. Only keys of JWKS files have one.
     pub(super) kid: Option<String>,
     key: DecodingKey,
@@ -28,8 +29,8 @@ pub(super) struct VerificationKey {
 pub(super) type KeyResult = Result<VerificationKey, String>;
 
 impl VerificationKey {
-    const fn new(algorithm: Algorithm, key: DecodingKey) -> VerificationKey {
-        VerificationKey { algorithm, kid: None, key }
+    fn new(algorithm: Algorithm, key: DecodingKey) -> VerificationKey {
+        VerificationKey { algorithms: vec![algorithm], kid: None, key }
     }
 
     pub(super) fn named(self, kid: String) -> VerificationKey {
@@ -53,6 +54,16 @@ impl VerificationKey {
         }
     }
 
+    /// Like [`VerificationKey::p256`].
+    pub(super) fn p384(point: &[u8]) -> KeyResult {
+        match point {
+            [4, coordinates @ ..] if coordinates.len() == 96 => {
+                Ok(VerificationKey::new(Algorithm::Es384, DecodingKey::from_ec_der(point)))
+            }
+            _ => Err("a P-384 key has to be an uncompressed point of 97 bytes".into()),
+        }
+    }
+
     pub(super) fn rsa(modulus: &[u8], exponent: &[u8]) -> KeyResult {
         let modulus = without_zeros(modulus);
         let exponent = without_zeros(exponent);
@@ -67,7 +78,7 @@ impl VerificationKey {
             return Err("the RSA key's exponent is not one that can be used".into());
         }
         let key = DecodingKey::from_rsa_raw_components(modulus, exponent);
-        Ok(VerificationKey::new(Algorithm::Rs256, key))
+        Ok(VerificationKey { algorithms: Algorithm::OF_RSA.to_vec(), kid: None, key })
     }
 
     pub(super) fn secret(secret: &[u8]) -> KeyResult {
@@ -96,20 +107,21 @@ impl VerificationKey {
             let curve = spki.algorithm.parameters.as_ref().and_then(|curve| curve.as_oid().ok());
             return match curve {
                 Some(curve) if curve == OID_EC_P256 => VerificationKey::p256(bits),
-                _ => Err("its curve is not P-256".into()),
+                Some(curve) if curve == OID_NIST_EC_P384 => VerificationKey::p384(bits),
+                _ => Err("its curve is neither P-256 nor P-384".into()),
             };
         }
         match spki.parsed() {
             Ok(PublicKey::RSA(rsa)) if *kind == OID_PKCS1_RSAENCRYPTION => {
                 VerificationKey::rsa(rsa.modulus, rsa.exponent)
             }
-            _ => Err("it is for none of Ed25519, P-256, RSA".into()),
+            _ => Err("it is for none of Ed25519, P-256, P-384, RSA".into()),
         }
     }
 
-    /// Whether this key made `signature`, with the key's algorithm.
-    pub(super) fn verifies(&self, message: &str, signature: &str) -> bool {
-        let algorithm = self.algorithm.to_jsonwebtoken();
+    /// Whether this key made `signature`, with `algorithm`, which is one of the key's own.
+    pub(super) fn verifies(&self, algorithm: Algorithm, message: &str, signature: &str) -> bool {
+        let algorithm = algorithm.to_jsonwebtoken();
         jsonwebtoken::crypto::verify(signature, message.as_bytes(), &self.key, algorithm)
             .unwrap_or(false)
     }
@@ -153,6 +165,8 @@ mod tests {
         assert!(VerificationKey::p256(&[4; 65]).is_ok());
         assert!(VerificationKey::p256(&[2; 33]).is_err(), "compressed");
         assert!(VerificationKey::p256(&[4; 64]).is_err());
+        assert!(VerificationKey::p384(&[4; 97]).is_ok());
+        assert!(VerificationKey::p384(&[4; 65]).is_err());
         assert!(VerificationKey::from_spki(b"").is_err());
     }
 }

@@ -99,7 +99,7 @@ fn a_public_key_is_no_secret_whatever_a_header_says() {
 fn other_algorithms_of_the_same_family_are_rejected() {
     let dir = TestDir::new();
     let secret = dir.private("secret", SECRET);
-    for name in ["HS512", "HS384", "PS256", "RS512", "ES384", "ES256K"] {
+    for name in ["HS512", "HS384", "ES512", "ES256K"] {
         let token = forged(&format!(r#"{{"alg":"{name}"}}"#), &claims_of_root(), SECRET);
         assert_eq!(check(&verifier(&[&secret]), &token), Err(TokenError::UnknownAlgorithm));
     }

@@ -69,7 +69,7 @@ impl Verifier {
         let of_providers = Vec::from_iter(self.providers.iter().map(|provider| provider.get()));
         let keys = of_files.iter().chain(of_providers.iter().flat_map(|keys| keys.iter()));
         let candidates = candidates(keys, algorithm, parts.header.kid.as_deref())?;
-        if !candidates.iter().any(|key| key.verifies(parts.message, parts.signature)) {
+        if !candidates.iter().any(|key| key.verifies(algorithm, parts.message, parts.signature)) {
             return Err(TokenError::WrongSignature);
         }
         Ok(())

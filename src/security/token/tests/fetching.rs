@@ -120,7 +120,7 @@ async fn the_last_keys_outlast_nonsense_and_silence() {
 async fn a_dropped_key_goes_even_if_its_successor_cannot_be_used() {
     let dir = TestDir::new();
     let pair = dir.ed25519("key");
-    let unsupported = json!({"kty": "EC", "crv": "P-384", "kid": "b", "x": "AA", "y": "AA"});
+    let unsupported = json!({"kty": "EC", "crv": "P-521", "kid": "b", "x": "AA", "y": "AA"});
     let secret = json!({"kty": "oct", "kid": "s", "k": base64url(SECRET)});
     for successor in [unsupported, secret] {
         let provider = Arc::<Provider>::default();

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384};
+use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384, PKCS_ECDSA_P521_SHA512};
 
 use super::{SECRET, check};
 use crate::security::reload::Reload;
@@ -89,7 +89,7 @@ fn keys_of_a_jwks_file_are_those_of_the_pem_files() {
 fn files_that_are_no_keys_for_verifying_are_rejected() {
     let dir = TestDir::new();
     let ed = dir.ed25519("ed");
-    let p384 = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).expect("a key");
+    let p521 = KeyPair::generate_for(&PKCS_ECDSA_P521_SHA512).expect("a key");
     let pem = fs::read_to_string(&ed.public).expect("read");
     for (file, said) in [
         (ed.private.clone(), "is a private key"),
@@ -98,7 +98,7 @@ fn files_that_are_no_keys_for_verifying_are_rejected() {
         (dir.private("short", &SECRET[..31]), "at least 32 bytes, not 31"),
         (dir.private("short", [&SECRET[..31], b"\n"].concat()), "at least 32 bytes, not 31"),
         (dir.private("empty", ""), "at least 32 bytes, not 0"),
-        (dir.pair("p384", &p384).public, "its curve is not P-256"),
+        (dir.pair("p521", &p521).public, "its curve is neither P-256 nor P-384"),
         (dir.public("rsa", RSA_1024), "this one has 1024"),
         (dir.public("two", [pem.clone(), pem.clone()].concat()), "has 2 PEM blocks"),
         (dir.public("half", &pem[..pem.len() / 2]), "broken PEM"),

@@ -1,5 +1,7 @@
 //! Key sets in the forms in which identity providers publish them, with generated keys.
 
+use jsonwebtoken::{Algorithm, AlgorithmFamily, EncodingKey, Header};
+use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384};
 use serde_json::{Value, json};
 use x509_parser::pem::Pem;
 use x509_parser::prelude::FromDer;
@@ -8,7 +10,7 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 
 use super::check;
 use crate::security::testing::{Pair, TestDir, base64url, new_token, now_s, verifier};
-use crate::security::token::{SigningKey, issue};
+use crate::security::token::{SigningKey, TokenError, issue};
 
 /// Returns the members that all providers give an RSA key.
 fn rsa(pair: &Pair) -> Value {
@@ -67,4 +69,43 @@ fn the_key_sets_of_identity_providers_load() {
             assert_eq!(check(&verifier, &token).as_deref(), Ok("root"), "{provider} {kid:?}");
         }
     }
+}
+
+fn signed(algorithm: Algorithm, key: &EncodingKey) -> String {
+    let claims = json!({"sub": "root", "exp": now_s() + 60});
+    jsonwebtoken::encode(&Header::new(algorithm), &claims, key).expect("a token")
+}
+
+#[test]
+fn an_rsa_key_takes_each_algorithm_of_its_kind_unless_it_names_one() {
+    let dir = TestDir::new();
+    let pair = dir.rsa("rsa");
+    let pem = std::fs::read(&pair.private).expect("read");
+    let key = EncodingKey::from_rsa_pem(&pem).expect("a key");
+    let of_jwk = |jwk: Value| verifier(&[&dir.public("jwks.json", jwk.to_string())]);
+    for algorithm in AlgorithmFamily::Rsa.algorithms() {
+        let token = signed(*algorithm, &key);
+        assert_eq!(check(&verifier(&[&pair.public]), &token).as_deref(), Ok("root"));
+        assert_eq!(check(&of_jwk(rsa(&pair)), &token).as_deref(), Ok("root"));
+        for named in AlgorithmFamily::Rsa.algorithms() {
+            let checked = check(&of_jwk(with(&rsa(&pair), json!({"alg": named}))), &token);
+            let expected = (named != algorithm).then_some(TokenError::WrongAlgorithm);
+            assert_eq!(checked.err(), expected, "{algorithm:?} with a key for {named:?}");
+        }
+    }
+}
+
+#[test]
+fn a_key_on_p384_verifies_es384() {
+    let dir = TestDir::new();
+    let generated = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).expect("a key");
+    let pair = dir.pair("p384", &generated);
+    let token = signed(Algorithm::ES384, &EncodingKey::from_ec_der(&generated.serialize_der()));
+    let [x, y] = [&pair.raw[1..49], &pair.raw[49..]].map(base64url);
+    let jwk = json!({"kty": "EC", "crv": "P-384", "x": x, "y": y});
+    for file in [pair.public, dir.public("jwks.json", jwk.to_string())] {
+        assert_eq!(check(&verifier(&[&file]), &token).as_deref(), Ok("root"));
+    }
+    let other_curve = verifier(&[&dir.p256("p256").public]);
+    assert_eq!(check(&other_curve, &token), Err(TokenError::WrongAlgorithm));
 }
