@@ -10,7 +10,7 @@ use crate::security::subject::check_subject;
 /// The claims of a verified token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claims {
-    /// The subject, `sub`.
+    /// The subject: `sub`, unless the server was given another claim for it.
     pub subject: String,
     /// The time when the token expires, `exp`, in seconds since 1970, without the leeway for clock skew.
     pub expires_at_s: u64,
@@ -19,7 +19,7 @@ pub struct Claims {
 /// The claims before they are checked. Their types are checked one by one, so that an error can name the claim.
 #[derive(Debug)]
 struct RawClaims {
-    sub: Option<Value>,
+    subject: Option<Value>,
     exp: Option<Value>,
     nbf: Option<Value>,
     aud: Option<Value>,
@@ -31,16 +31,17 @@ impl Claims {
     pub(super) fn check(
         json: &[u8],
         config: &TokenConfig,
+        subject_claim: &'static str,
         now_s: u64,
     ) -> Result<Claims, TokenError> {
-        let raw = RawClaims::read(json)?;
+        let raw = RawClaims::read(json, subject_claim)?;
         let expires_at_s = raw.check_times(config.leeway.as_secs(), now_s)?;
         raw.check_issuer(config.issuer.as_deref())?;
         raw.check_audience(config.audience.as_deref())?;
-        let subject = match raw.sub {
+        let subject = match raw.subject {
             Some(Value::String(subject)) => subject,
-            Some(_) => return Err(TokenError::BadClaim("sub")),
-            None => return Err(TokenError::MissingClaim("sub")),
+            Some(_) => return Err(TokenError::BadClaim(subject_claim)),
+            None => return Err(TokenError::MissingClaim(subject_claim)),
         };
         check_subject(&subject)?;
         Ok(Claims { subject, expires_at_s })
@@ -48,11 +49,11 @@ impl Claims {
 }
 
 impl RawClaims {
-    fn read(json: &[u8]) -> Result<RawClaims, TokenError> {
-        let mut claims = read_object(json).map_err(|_| TokenError::MalformedClaims)?;
-        let mut claim = |name| claims.remove(name).filter(|value| !value.is_null());
-        let [sub, exp, nbf, aud, iss] = ["sub", "exp", "nbf", "aud", "iss"].map(&mut claim);
-        Ok(RawClaims { sub, exp, nbf, aud, iss })
+    fn read(json: &[u8], subject_claim: &str) -> Result<RawClaims, TokenError> {
+        let claims = read_object(json).map_err(|_| TokenError::MalformedClaims)?;
+        let claim = |name: &str| claims.get(name).filter(|value| !value.is_null()).cloned();
+        let [subject, exp, nbf, aud, iss] = [subject_claim, "exp", "nbf", "aud", "iss"].map(claim);
+        Ok(RawClaims { subject, exp, nbf, aud, iss })
     }
 
     /// Checks that the token is valid now, and returns when it expires.
@@ -123,7 +124,7 @@ mod tests {
     }
 
     fn check(json: &str) -> Result<Claims, TokenError> {
-        Claims::check(json.as_bytes(), &config(), NOW_S)
+        Claims::check(json.as_bytes(), &config(), "sub", NOW_S)
     }
 
     fn with(more: &str) -> Result<Claims, TokenError> {
@@ -177,7 +178,7 @@ mod tests {
         let of = |more: &str| {
             let config = TokenConfig { issuer: Some("me".into()), ..config() };
             let json = format!(r#"{{"sub":"root","exp":1000060{more}}}"#);
-            Claims::check(json.as_bytes(), &config, NOW_S)
+            Claims::check(json.as_bytes(), &config, "sub", NOW_S)
         };
         assert!(of(r#","iss":"me""#).is_ok());
         assert_eq!(of(r#","iss":"you""#), Err(TokenError::WrongIssuer));
@@ -191,7 +192,7 @@ mod tests {
         let of = |more: &str| {
             let config = TokenConfig { audience: Some("log".into()), ..config() };
             let json = format!(r#"{{"sub":"root","exp":1000060{more}}}"#);
-            Claims::check(json.as_bytes(), &config, NOW_S)
+            Claims::check(json.as_bytes(), &config, "sub", NOW_S)
         };
         assert!(of(r#","aud":"log""#).is_ok());
         assert!(of(r#","aud":["shop","log"]"#).is_ok());

@@ -49,8 +49,8 @@ pub enum TokenError {
     /// A claim has the wrong type, or is out of range.
     #[error("the token's `{0}` is malformed")]
     BadClaim(&'static str),
-    /// The claim `sub` can't be the name of a subject.
-    #[error("the token's `sub`: {0}")]
+    /// The claim that names the caller isn't a valid subject.
+    #[error("the token's subject: {0}")]
     BadSubject(#[from] BadSubject),
     /// The token has expired.
     #[error("the token has expired")]

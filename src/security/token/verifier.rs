@@ -1,7 +1,7 @@
 //! The JWT verifier, which reloads its keys when their files change.
 
-use std::fmt;
 use std::sync::Arc;
+use std::{fmt, ptr};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,10 +15,15 @@ use super::parts::TokenParts;
 use super::provider_keys::ProviderKeys;
 use crate::security::reload::{LiveValue, Reload};
 
+/// The claim that names the caller, unless another is chosen for the tokens of identity providers.
+const SUBJECT_CLAIM: &str = "sub";
+
 /// Verifies tokens with the keys of some files.
 pub struct Verifier {
     keys: LiveValue<KeyFiles>,
     providers: Vec<Arc<ProviderKeys>>,
+    /// The claim that names the caller in the tokens of `providers`.
+    subject_claim: &'static str,
     config: TokenConfig,
 }
 
@@ -44,7 +49,14 @@ impl Verifier {
             return Err(KeyError::NoKeys);
         }
         let keys = LiveValue::load(KeyFiles(config.key_files.clone()))?;
-        Ok(Verifier { keys, providers, config })
+        Ok(Verifier { keys, providers, subject_claim: SUBJECT_CLAIM, config })
+    }
+
+    /// Takes the caller's name from this claim, if any, in the tokens that an identity provider has signed.
+    pub(crate) fn with_subject_claim(self, name: Option<String>) -> Verifier {
+        let Some(name) = name else { return self };
+        // `TokenError` names a claim by a static string. A process leaks this one once, at its start.
+        Verifier { subject_claim: name.leak(), ..self }
     }
 
     /// Returns the claims of a token. One of the keys has to have signed it, and it has to be valid at `now_s`, in
@@ -56,23 +68,27 @@ impl Verifier {
     #[doc(hidden)]
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let parts = TokenParts::of(token)?;
-        self.check_signature(&parts)?;
+        let subject_claim = self.check_signature(&parts)?;
         let claims =
             URL_SAFE_NO_PAD.decode(parts.claims).map_err(|_| TokenError::MalformedClaims)?;
-        Claims::check(&claims, &self.config, now_s)
+        Claims::check(&claims, &self.config, subject_claim, now_s)
     }
 
-    fn check_signature(&self, parts: &TokenParts<'_>) -> Result<(), TokenError> {
+    /// Returns the claim that names the caller, which depends on the key that has signed the token.
+    fn check_signature(&self, parts: &TokenParts<'_>) -> Result<&'static str, TokenError> {
         let algorithm =
             Algorithm::from_name(&parts.header.alg).ok_or(TokenError::UnknownAlgorithm)?;
         let of_files = self.keys.get();
         let of_providers = Vec::from_iter(self.providers.iter().map(|provider| provider.get()));
-        let keys = of_files.iter().chain(of_providers.iter().flat_map(|keys| keys.iter()));
+        // Providers come first, so that a copy of their key in a file doesn't change who the caller is.
+        let keys = of_providers.iter().flat_map(|keys| keys.iter()).chain(of_files.iter());
         let candidates = candidates(keys, algorithm, parts.header.kid.as_deref())?;
-        if !candidates.iter().any(|key| key.verifies(algorithm, parts.message, parts.signature)) {
-            return Err(TokenError::WrongSignature);
-        }
-        Ok(())
+        let signer = candidates
+            .into_iter()
+            .find(|key| key.verifies(algorithm, parts.message, parts.signature))
+            .ok_or(TokenError::WrongSignature)?;
+        let is_of_file = of_files.iter().any(|key| ptr::eq(key, signer));
+        Ok(if is_of_file { SUBJECT_CLAIM } else { self.subject_claim })
     }
 
     /// Asks the providers for their keys if a new one may have signed the token, and returns the wait for them. `None`

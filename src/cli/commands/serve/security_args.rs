@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 
 use super::http_origin::parse_origin;
 use super::interface::Exposure;
@@ -54,6 +55,11 @@ pub(super) struct SecurityArgs {
     /// The issuer that tokens have to name
     #[arg(long, env = "PROGLOG_TOKEN_ISSUER", value_name = "NAME")]
     token_issuer: Option<String>,
+
+    /// The claim that names the caller, if a key from a URL verifies the token [default: sub]
+    #[arg(long, env = "PROGLOG_TOKEN_SUBJECT_CLAIM", value_name = "CLAIM")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    token_subject_claim: Option<String>,
 
     /// The ACL policy: one rule per line, such as `p, root, *, produce`
     #[arg(long, env = "PROGLOG_ACL_POLICY_FILE", value_name = "FILE")]
@@ -142,6 +148,12 @@ impl SecurityArgs {
             ("--token-audience", self.token_audience.is_some(), "--token-key", takes_tokens),
             ("--token-issuer", self.token_issuer.is_some(), "--token-key", takes_tokens),
             ("--token-key-ca", self.token_key_ca.is_some(), "a URL in --token-key", has_url),
+            (
+                "--token-subject-claim",
+                self.token_subject_claim.is_some(),
+                "a URL in --token-key",
+                has_url,
+            ),
             ("--acl-model-file", model, "--acl-policy-file", policy),
         ])
     }
@@ -201,7 +213,7 @@ impl SecurityArgs {
             leeway: DEFAULT_LEEWAY,
         };
         Verifier::with_providers(config, providers)
-            .map(Some)
+            .map(|verifier| Some(verifier.with_subject_claim(self.token_subject_claim.clone())))
             .map_err(|error| unusable("key", &error))
     }
 
@@ -270,6 +282,7 @@ mod tests {
             ("--token-audience a", "--token-key"),
             ("--token-issuer a", "--token-key"),
             ("--token-key k --token-key-ca a", "a URL in --token-key"),
+            ("--token-key k --token-subject-claim a", "a URL in --token-key"),
             ("--acl-model-file a", "--acl-policy-file"),
         ] {
             let security = parse(words);

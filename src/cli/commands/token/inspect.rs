@@ -59,6 +59,10 @@ pub(super) struct InspectArgs {
     /// The issuer that the token has to name
     #[arg(long, env = "PROGLOG_ISS", value_name = "ISSUER")]
     iss: Option<String>,
+
+    /// The claim that names the caller, if --key is a URL [default: sub]
+    #[arg(long, env = "PROGLOG_SUBJECT_CLAIM", value_name = "CLAIM")]
+    subject_claim: Option<String>,
 }
 
 /// Prints what is in a token.
@@ -85,9 +89,11 @@ pub(super) fn run(
 impl InspectArgs {
     fn verifier(&self) -> Result<Option<Verifier>, Failure> {
         let has_key = self.key.is_some();
+        let has_url = self.key.as_deref().and_then(as_url).is_some();
         flag_requirements::check(&[
             ("--aud", self.aud.is_some(), "--key", has_key),
             ("--iss", self.iss.is_some(), "--key", has_key),
+            ("--subject-claim", self.subject_claim.is_some(), "a URL in --key", has_url),
         ])?;
         let Some(key) = &self.key else { return Ok(None) };
         let (key_files, providers) = match as_url(key) {
@@ -100,7 +106,9 @@ impl InspectArgs {
             issuer: self.iss.clone(),
             ..TokenConfig::default()
         };
-        Verifier::with_providers(config, providers).map(Some).map_err(|error| bad_key(&error))
+        let verifier =
+            Verifier::with_providers(config, providers).map_err(|error| bad_key(&error))?;
+        Ok(Some(verifier.with_subject_claim(self.subject_claim.clone())))
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -159,4 +160,27 @@ async fn a_published_secret_verifies_nothing() {
     log_in(&verifier, &token(&pair, "a")).await.expect("a login");
     let token = forged(r#"{"alg":"HS256","kid":"s"}"#, &claims_of_root(), SECRET);
     assert_eq!(log_in(&verifier, &token).await, Err(TokenError::WrongAlgorithm));
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_claim_names_the_caller_only_in_the_tokens_of_a_provider() {
+    let dir = TestDir::new();
+    let [own, theirs] = ["own", "theirs"].map(|name| dir.ed25519(name));
+    let provider = Arc::<Provider>::default();
+    provider.publish(&[jwk(&theirs, "a")]);
+    let verifier = provider.verifier(&[&own]).with_subject_claim(Some("email".to_owned()));
+    for (pair, email, expected) in [
+        (&theirs, json!("ann@example.com"), Ok("ann@example.com")),
+        (&theirs, Value::Null, Err(TokenError::MissingClaim("email"))),
+        (&theirs, json!(["ann@example.com"]), Err(TokenError::BadClaim("email"))),
+        (&own, json!("ann@example.com"), Ok("root")),
+        (&own, Value::Null, Ok("root")),
+    ] {
+        let key = EncodingKey::from_ed_pem(&std::fs::read(&pair.private).expect("read"));
+        let claims = json!({"sub": "root", "email": email, "exp": now_s() + 60});
+        let token =
+            jsonwebtoken::encode(&Header::new(Algorithm::EdDSA), &claims, &key.expect("a key"));
+        let subject = log_in(&verifier, &token.expect("a token")).await;
+        assert_eq!(subject, expected.map(str::to_owned), "{claims}");
+    }
 }
