@@ -33,12 +33,18 @@ use crate::wire::extended::{DamagedFile, ServerHealth};
 /// The most findings that a response lists, and that get a series of their own.
 const MAX_LISTED_FINDINGS: usize = 100;
 
+/// The warning about a server that trusts an identity provider and has no ACL. The server's name comes before it.
+pub(crate) const KEY_URL_WITHOUT_ACL: &str = "takes token keys from a URL and has no ACL, so everybody with a token \
+    for its audience may do everything. Some providers let any user choose the audience: add --acl-policy-file";
+
 /// How a server protects its clients' connections.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Safeguards {
     pub(crate) has_tls: bool,
     pub(crate) has_logins: bool,
     pub(crate) has_acl: bool,
+    /// Whether token keys come from an identity provider.
+    pub(crate) has_key_url: bool,
 }
 
 /// The default is that of a server which a program embeds.
@@ -88,7 +94,7 @@ impl Vitals {
     /// `None` for an embedded server, which has no scrub and doesn't know its safeguards.
     pub(crate) fn report(&self, node_id: u64) -> Option<ServerHealth> {
         let scrub = self.scrub.as_ref()?;
-        let Safeguards { has_tls, has_logins, has_acl } = self.safeguards;
+        let Safeguards { has_tls, has_logins, has_acl, has_key_url } = self.safeguards;
         Some(ServerHealth {
             node_id,
             scrub_interval_seconds: scrub.interval.map(|interval| interval.as_secs()),
@@ -97,6 +103,7 @@ impl Vitals {
             has_tls,
             has_logins,
             has_acl,
+            has_key_url,
             has_registry: self.has_registry,
             n_repaired_segments: scrub.repairs.n_repaired(),
             tls_cert_expiry_seconds: self.tls.as_ref().map(|tls| tls.not_after()),

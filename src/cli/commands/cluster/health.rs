@@ -4,6 +4,7 @@
 use jiff::Timestamp;
 
 use crate::cli::reporting::topic_notes::describe_restore;
+use crate::service::vitals::KEY_URL_WITHOUT_ACL;
 use crate::service::{ClusterInfo, ServerInfo};
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::now_us;
@@ -44,7 +45,15 @@ impl Reports {
         let repairs = cluster.servers.iter().filter_map(|server| self.note_of_repairs(server));
         let restores = self.0.restores.iter().map(describe_restore);
         let expiries = cluster.servers.iter().flat_map(|server| self.notes_of_expiry(server));
-        repairs.chain(expiries).chain(self.notes_of_safeguards(cluster)).chain(restores).collect()
+        let safeguards = self.notes_of_safeguards(cluster);
+        let open = cluster.servers.iter().filter_map(|server| self.note_of_missing_acl(server));
+        repairs.chain(expiries).chain(safeguards).chain(open).chain(restores).collect()
+    }
+
+    fn note_of_missing_acl(&self, server: &ServerInfo) -> Option<String> {
+        let report = self.of(server)?;
+        (report.has_key_url && !report.has_acl)
+            .then(|| format!("{} {KEY_URL_WITHOUT_ACL}", server.name))
     }
 
     fn notes_of_expiry(&self, server: &ServerInfo) -> Vec<String> {

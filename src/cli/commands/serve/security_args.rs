@@ -18,7 +18,7 @@ use crate::security::{
     TokenConfig, Users, Verifier,
 };
 use crate::server::Protection;
-use crate::service::vitals::Safeguards;
+use crate::service::vitals::{KEY_URL_WITHOUT_ACL, Safeguards};
 
 /// TLS, authentication and authorization.
 #[derive(Args, Clone, Debug)]
@@ -114,7 +114,12 @@ impl SecurityArgs {
             has_tls: self.has_tls(),
             has_logins: self.knows_callers(),
             has_acl: self.acl_policy_file.is_some(),
+            has_key_url: self.has_key_url(),
         }
+    }
+
+    fn has_key_url(&self) -> bool {
+        self.token_key.iter().any(|key| as_url(key).is_some())
     }
 
     fn knows_callers(&self) -> bool {
@@ -140,7 +145,7 @@ impl SecurityArgs {
         let policy = self.acl_policy_file.is_some();
         let model = self.acl_model_file.is_some();
         let takes_tokens = !self.token_key.is_empty();
-        let has_url = self.token_key.iter().any(|key| as_url(key).is_some());
+        let has_url = self.has_key_url();
         flag_requirements::check(&[
             ("--tls-cert", cert, "--tls-key", key),
             ("--tls-key", key, "--tls-cert", cert),
@@ -182,6 +187,9 @@ impl SecurityArgs {
         if let Some(path) = &self.users_file {
             guard = guard.with_users(Users::open(path).map_err(|error| unusable("users", &error))?);
         }
+        if self.has_key_url() && !self.safeguards().has_acl {
+            tracing::warn!("this server {KEY_URL_WITHOUT_ACL}");
+        }
         Ok(Protection { tls: self.tls()?.map(Arc::new), guard: Some(Arc::new(guard)) })
     }
 
@@ -220,10 +228,12 @@ impl SecurityArgs {
     fn provider(&self, url: &str) -> Result<ProviderKeys, Failure> {
         let keys = keys_at(url, self.token_key_ca.clone(), "--token-key-ca")
             .map_err(|reason| Failure::new(Exit::Usage, "key", format!("--token-key: {reason}")))?;
-        if self.token_issuer.is_none() || self.token_audience.is_none() {
-            let message = "a URL in --token-key needs --token-issuer and --token-audience, because a provider signs \
-                           the tokens for other services with the same keys";
-            let hint = "give the `iss` and the `aud` that `proglog token inspect` shows for a client's token";
+        let has_acl = self.safeguards().has_acl;
+        if self.token_issuer.is_none() || (self.token_audience.is_none() && !has_acl) {
+            let message = "a URL in --token-key needs --token-issuer, and --token-audience or an ACL, because a \
+                           provider signs the tokens for other services with the same keys";
+            let hint = "give the `iss` and the `aud` that `proglog token inspect` shows for a client's token; \
+                        if that has no `aud`, give --acl-policy-file";
             return Err(Failure::usage(message).hint(hint));
         }
         Ok(keys)
@@ -296,15 +306,21 @@ mod tests {
     }
 
     #[test]
-    fn a_url_of_keys_needs_an_issuer_and_an_audience() {
+    fn a_url_of_keys_needs_an_issuer_and_either_an_audience_or_an_acl() {
+        let policy = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&policy, "p, root, *, admin\n").expect("written");
+        let acl = format!("--acl-policy-file {}", policy.path().display());
         let load = |more: &str| {
             parse(&format!("--token-key http://127.0.0.1:1 {more}")).load(false, false)
         };
-        for half in ["--token-issuer a", "--token-audience a"] {
+        for half in ["--token-issuer a", "--token-audience a", acl.as_str()] {
             let failure = load(half).expect_err(half);
-            assert!(failure.message.contains("needs --token-issuer and --token-audience"));
+            assert!(
+                failure.message.contains("needs --token-issuer, and --token-audience or an ACL")
+            );
         }
         assert!(load("--token-issuer a --token-audience a").is_ok());
+        assert!(load(&format!("--token-issuer a {acl}")).is_ok());
     }
 
     #[test]
