@@ -48,11 +48,11 @@ pub(crate) fn keys_at(
         _ => return Err(FORM.to_owned()),
     };
 
-    let server = Arc::new(HttpServer { authority, tls });
+    let server = Arc::new(HttpServer { authority, tls: tls.clone() });
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     let target = format!("{}{query}", uri.path());
     let fetch = move || fetch(Arc::clone(&server), target.clone()).boxed();
-    Ok(ProviderKeys::new(url.to_owned(), Box::new(fetch)))
+    Ok(ProviderKeys::new(url.to_owned(), Box::new(fetch)).with_tls(tls))
 }
 
 async fn fetch(server: Arc<HttpServer>, target: String) -> Result<Bytes, String> {

@@ -351,6 +351,15 @@ impl Guard {
     pub fn reload_users_if_changed(&self) -> Reload {
         self.users.as_ref().map_or(Reload::Unchanged, Users::reload_if_changed)
     }
+
+    /// Why the last reloads have rejected files of keys, CAs, rules or users.
+    pub(crate) fn rejections(&self) -> Vec<String> {
+        let keys = self.verifier.as_ref().and_then(Verifier::rejection);
+        let rules = self.access_list.as_ref().and_then(AccessList::rejection);
+        let users = self.users.as_ref().and_then(Users::rejection);
+        let cas = self.providers().iter().map(|provider| provider.rejection());
+        [keys, rules, users].into_iter().chain(cas).flatten().collect()
+    }
 }
 
 fn check_certificate(credentials: &Credentials<'_>, now_s: u64) -> Result<(), Reason> {

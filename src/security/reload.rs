@@ -12,7 +12,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::{ArcSwap, Guard};
+use arc_swap::{ArcSwap, ArcSwapOption, Guard};
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::locks::Mutex;
@@ -67,6 +67,8 @@ impl From<Comparison> for Reload {
 pub(super) struct LiveValue<S: FileSource> {
     source: S,
     value: ArcSwap<S::Value>,
+    /// Why the last poll couldn't use the files. It is apart from `history`, so that a stalled disk holds up no report.
+    rejection: ArcSwapOption<String>,
     /// Locked while the files are read, which readers of the value don't wait for.
     history: Mutex<History<S::Contents>>,
 }
@@ -89,7 +91,7 @@ impl<S: FileSource> LiveValue<S> {
         let loaded = source.read()?;
         let value = ArcSwap::from_pointee(source.build(&loaded)?);
         let history = Mutex::new(History { loaded, rejected: None });
-        Ok(LiveValue { source, value, history })
+        Ok(LiveValue { source, value, rejection: ArcSwapOption::empty(), history })
     }
 
     pub(super) const fn source(&self) -> &S {
@@ -101,10 +103,21 @@ impl<S: FileSource> LiveValue<S> {
         self.value.load()
     }
 
+    /// Why the files can't be used, if the last poll has rejected them.
+    pub(super) fn rejection(&self) -> Option<String> {
+        self.rejection.load_full().map(|reason| String::clone(&reason))
+    }
+
     /// Reads the files, and builds a new value if their contents changed. Blocks on the disk, so async code
     /// must not call it.
     pub(super) fn reload_if_changed(&self) -> Comparison {
         let mut history = self.history.lock();
+        let comparison = self.poll(&mut history);
+        self.rejection.store(history.rejected.as_ref().map(|bad| Arc::new(bad.reason.clone())));
+        comparison
+    }
+
+    fn poll(&self, history: &mut History<S::Contents>) -> Comparison {
         let name = self.source.name();
         let contents = match self.source.read() {
             Ok(contents) => contents,
@@ -230,11 +243,13 @@ mod tests {
         let rejected = Comparison::Rejected("`one` is not a number".into());
         assert_eq!(number.reload_if_changed(), rejected);
         assert_eq!(number.reload_if_changed(), rejected);
+        assert_eq!(number.rejection().as_deref(), Some("`one` is not a number"));
         fs::remove_file(&path).expect("removed");
         assert!(matches!(number.reload_if_changed(), Comparison::Rejected(_)));
         assert_eq!(**number.get(), 1);
         fs::write(&path, "1").expect("written");
         assert_eq!(number.reload_if_changed(), Comparison::Restored);
+        assert_eq!(number.rejection(), None);
         assert_eq!(number.reload_if_changed(), Comparison::Unchanged);
     }
 }

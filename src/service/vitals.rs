@@ -25,13 +25,16 @@ pub(crate) use self::scrub_state::{Position, ScrubState};
 pub(crate) use self::waits::{DiskWaits, RequestWait, Wait, Waits};
 use crate::locks::Mutex;
 use crate::log::{FileFault, LogName, UnsafeRemoval};
-use crate::security::ProviderKeys;
 use crate::security::tls::ServerTls;
+use crate::security::{Guard, ProviderKeys};
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
 use crate::wire::extended::{DamagedFile, ServerHealth};
 
 /// The most findings that a response lists, and that get a series of their own.
 const MAX_LISTED_FINDINGS: usize = 100;
+
+/// The reason why a file was rejected may quote it, and a node sends its problems to its peers.
+const MAX_REASON_BYTES: usize = 500;
 
 /// The warning about a server that trusts an identity provider and has no ACL. The server's name comes before it.
 pub(crate) const KEY_URL_WITHOUT_ACL: &str = "takes token keys from a URL and has no ACL, so everybody with a token \
@@ -59,6 +62,7 @@ pub(crate) struct Vitals {
     /// The certificates for clients and for peers.
     pub(crate) tls: Option<Arc<ServerTls>>,
     pub(crate) peer_tls: OnceLock<Arc<ServerTls>>,
+    pub(crate) guard: Option<Arc<Guard>>,
     pub(crate) providers: Vec<Arc<ProviderKeys>>,
     /// Why peers would reject this node's certificate.
     pub(crate) certificate_problem: Mutex<Option<String>>,
@@ -67,6 +71,12 @@ pub(crate) struct Vitals {
 impl Vitals {
     fn file_faults(&self) -> Vec<FileFault> {
         self.scrub.as_ref().map(|scrub| scrub.file_faults.all()).unwrap_or_default()
+    }
+
+    /// Why reloads have rejected files. A file that serves both clients and peers counts once.
+    fn rejections(&self) -> BTreeSet<String> {
+        let of_tls = self.tls.iter().chain(self.peer_tls.get()).filter_map(|tls| tls.rejection());
+        self.guard.iter().flat_map(|guard| guard.rejections()).chain(of_tls).collect()
     }
 
     /// The problems other than damage in logs, each with advice.
@@ -84,10 +94,18 @@ impl Vitals {
         });
         let certificate = self.certificate_problem.lock().clone();
         let of_providers = self.providers.iter().map(|provider| provider.problem());
+        let of_files = self.rejections().into_iter().map(|reason| {
+            let reason = &reason[..reason.floor_char_boundary(MAX_REASON_BYTES)];
+            format!(
+                "it has rejected a changed file, and keeps the previous version ({reason}): \
+                 mend the file, or the next start fails"
+            )
+        });
         [self.waits.problem(), certificate, removal]
             .into_iter()
             .chain(of_providers)
             .flatten()
+            .chain(of_files)
             .collect()
     }
 
@@ -156,6 +174,7 @@ impl Vitals {
             longest_wait: self.waits.longest().map(|(waited, _)| waited).unwrap_or_default(),
             is_peer_certificate_rejected: self.certificate_problem.lock().is_some(),
             has_failed_key_fetch: self.providers.iter().any(|it| it.problem().is_some()),
+            has_rejected_file: !self.rejections().is_empty(),
             has_failed_safety_check: UnsafeRemoval::first_reported().is_some(),
             scrub_interval: scrub.interval.unwrap_or_default(),
             scrub_completed: Duration::from_micros(scrub.progress().completed_us.unwrap_or(0)),

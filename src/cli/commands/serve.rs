@@ -287,6 +287,7 @@ fn watch_vitals(
         safeguards: args.security.safeguards(),
         has_registry: args.registry,
         tls: protection.tls.clone(),
+        guard: protection.guard.clone(),
         providers: protection.providers().to_vec(),
         ..Vitals::default()
     });

@@ -97,6 +97,11 @@ impl AccessList {
     pub fn reload_if_changed(&self) -> Reload {
         self.rules.reload_if_changed().into()
     }
+
+    /// Why the last reload has rejected the files, if it has.
+    pub(in crate::security) fn rejection(&self) -> Option<String> {
+        self.rules.rejection()
+    }
 }
 
 /// The text of the files of an ACL.

@@ -47,6 +47,11 @@ impl ClientTls {
         self.current.reload_if_changed().into()
     }
 
+    /// Why the last reload has rejected the files, if it has.
+    pub(in crate::security) fn rejection(&self) -> Option<String> {
+        self.current.rejection()
+    }
+
     /// Calls [`reload_if_changed`](Self::reload_if_changed) each `period`, until the future is dropped. Must be polled
     /// within a Tokio runtime.
     pub async fn reload_every(self: Arc<Self>, period: Duration) {

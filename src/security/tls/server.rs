@@ -57,6 +57,11 @@ impl ServerTls {
         self.current.reload_if_changed().into()
     }
 
+    /// Why the last reload has rejected the files, if it has.
+    pub(crate) fn rejection(&self) -> Option<String> {
+        self.current.rejection()
+    }
+
     /// Calls [`reload_if_changed`](Self::reload_if_changed) each `period`, until the future is dropped. Must be polled
     /// within a Tokio runtime.
     pub async fn reload_every(self: Arc<Self>, period: Duration) {

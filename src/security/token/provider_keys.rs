@@ -19,6 +19,7 @@ use super::jwks::Jwks;
 use super::key_file::keys_of;
 use super::public_key::VerificationKey;
 use crate::net;
+use crate::security::tls::ClientTls;
 
 /// The time between fetches, and so how long a key that the provider has dropped may stay.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5 * 60);
@@ -44,6 +45,8 @@ type Fetch = Box<dyn Fn() -> BoxFuture<'static, Result<Bytes, String>> + Send + 
 pub(crate) struct ProviderKeys {
     url: String,
     fetch: Fetch,
+    /// The CAs that `fetch` trusts, and reloads.
+    tls: Option<Arc<ClientTls>>,
     keys: ArcSwap<Vec<VerificationKey>>,
     state: watch::Sender<State>,
 }
@@ -68,7 +71,17 @@ impl ProviderKeys {
             last_login_fetch: None,
             failure: None,
         };
-        ProviderKeys { url, fetch, keys: ArcSwap::default(), state: watch::Sender::new(state) }
+        let state = watch::Sender::new(state);
+        ProviderKeys { url, fetch, tls: None, keys: ArcSwap::default(), state }
+    }
+
+    pub(crate) fn with_tls(self, tls: Option<Arc<ClientTls>>) -> ProviderKeys {
+        ProviderKeys { tls, ..self }
+    }
+
+    /// Why the last fetch has rejected the file of the CAs, if it has.
+    pub(in crate::security) fn rejection(&self) -> Option<String> {
+        self.tls.as_ref()?.rejection()
     }
 
     pub(super) fn get(&self) -> Guard<Arc<Vec<VerificationKey>>> {

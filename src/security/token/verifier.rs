@@ -136,6 +136,11 @@ impl Verifier {
     pub fn reload_if_changed(&self) -> Reload {
         self.keys.reload_if_changed().into()
     }
+
+    /// Why the last reload has rejected the files, if it has.
+    pub(in crate::security) fn rejection(&self) -> Option<String> {
+        self.keys.rejection()
+    }
 }
 
 impl fmt::Debug for Verifier {

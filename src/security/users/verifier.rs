@@ -63,6 +63,11 @@ impl Users {
         self.accounts.reload_if_changed().into()
     }
 
+    /// Why the last reload has rejected the files, if it has.
+    pub(in crate::security) fn rejection(&self) -> Option<String> {
+        self.accounts.rejection()
+    }
+
     pub(in crate::security) fn has(&self, name: &str) -> bool {
         self.accounts.get().has(name)
     }

@@ -1,5 +1,5 @@
-//! The metrics of a server's own health: the scrub, known damage, waiting clients, its peer certificate, and its
-//! token keys.
+//! The metrics of a server's own health: the scrub, known damage, waiting clients, its peer certificate, its
+//! token keys, and the files that it reloads.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,6 +15,7 @@ pub(crate) struct HealthStats {
     pub(crate) longest_wait: Duration,
     pub(crate) is_peer_certificate_rejected: bool,
     pub(crate) has_failed_key_fetch: bool,
+    pub(crate) has_rejected_file: bool,
     pub(crate) has_failed_safety_check: bool,
     pub(crate) scrub_interval: Duration,
     /// The time since 1970.
@@ -23,6 +24,57 @@ pub(crate) struct HealthStats {
     pub(crate) n_repaired_segments: u64,
     pub(crate) n_damaged_files: u64,
     pub(crate) damage: Vec<DamageStats>,
+}
+
+impl HealthStats {
+    fn encode_gauges(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        for (name, help, value) in [
+            (
+                "proglog_longest_wait_seconds",
+                "For how long clients have been waiting for a connection or a response, except at the limit of \
+                 connections for their own address",
+                self.longest_wait.as_secs(),
+            ),
+            (
+                "proglog_peer_tls_cert_rejected",
+                "1 if peers with this node's CAs would reject its certificate",
+                self.is_peer_certificate_rejected.into(),
+            ),
+            (
+                "proglog_token_key_fetch_failed",
+                "1 if the last fetch from a URL in `--token-key` has failed",
+                self.has_failed_key_fetch.into(),
+            ),
+            (
+                "proglog_reload_failed",
+                "1 while a changed file of certificates, keys, users or ACL rules is rejected",
+                self.has_rejected_file.into(),
+            ),
+            (
+                "proglog_safety_check_failed",
+                "1 if a safety check has kept records from being removed since the start",
+                self.has_failed_safety_check.into(),
+            ),
+            (
+                "proglog_scrub_interval_seconds",
+                "The interval of the scrub; 0 if it is off",
+                self.scrub_interval.as_secs(),
+            ),
+            (
+                "proglog_scrub_completed_seconds",
+                "When the last full pass of the scrub ended, in seconds since 1970; 0 before the first",
+                self.scrub_completed.as_secs(),
+            ),
+            (
+                "proglog_damaged_files",
+                "Files in which the scrub or a read has found damage",
+                self.n_damaged_files,
+            ),
+        ] {
+            gauge(encoder, name, help, value as f64)?;
+        }
+        Ok(())
+    }
 }
 
 /// The labels of a damaged file.
@@ -44,46 +96,7 @@ impl fmt::Debug for HealthCollector {
 impl Collector for HealthCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let stats = self.0();
-        for (name, help, value) in [
-            (
-                "proglog_longest_wait_seconds",
-                "For how long clients have been waiting for a connection or a response, except at the limit of \
-                 connections for their own address",
-                stats.longest_wait.as_secs(),
-            ),
-            (
-                "proglog_peer_tls_cert_rejected",
-                "1 if peers with this node's CAs would reject its certificate",
-                stats.is_peer_certificate_rejected.into(),
-            ),
-            (
-                "proglog_token_key_fetch_failed",
-                "1 if the last fetch from a URL in `--token-key` has failed",
-                stats.has_failed_key_fetch.into(),
-            ),
-            (
-                "proglog_safety_check_failed",
-                "1 if a safety check has kept records from being removed since the start",
-                stats.has_failed_safety_check.into(),
-            ),
-            (
-                "proglog_scrub_interval_seconds",
-                "The interval of the scrub; 0 if it is off",
-                stats.scrub_interval.as_secs(),
-            ),
-            (
-                "proglog_scrub_completed_seconds",
-                "When the last full pass of the scrub ended, in seconds since 1970; 0 before the first",
-                stats.scrub_completed.as_secs(),
-            ),
-            (
-                "proglog_damaged_files",
-                "Files in which the scrub or a read has found damage",
-                stats.n_damaged_files,
-            ),
-        ] {
-            gauge(&mut encoder, name, help, value as f64)?;
-        }
+        stats.encode_gauges(&mut encoder)?;
 
         counter(
             &mut encoder,
