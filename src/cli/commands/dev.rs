@@ -38,8 +38,8 @@ isn't repeatable is given twice, the last value counts. It also defaults to --di
 A COMMAND is started when the server is ready, and finds the addresses in KAFKA_BOOTSTRAP_SERVERS and
 PROGLOG_SERVER, and with --registry in SCHEMA_REGISTRY_URL. Its PROGLOG_DIR is an empty temporary directory,
 and it doesn't inherit PROGLOG_CONFIG, PROGLOG_HTTP, PROGLOG_BUCKET, PROGLOG_JOIN, PROGLOG_INITIAL_NODES,
-PROGLOG_KAFKA_CONFIG, PROGLOG_USERS_FILE or PROGLOG_OUT. Signals are passed on to it. The server stops when
-the command has ended, and the exit code is that of the command.
+PROGLOG_KAFKA_CONFIG, PROGLOG_KAFKA_TOKEN_COMMAND, PROGLOG_USERS_FILE or PROGLOG_OUT. Signals are passed on
+to it. The server stops when the command has ended, and the exit code is that of the command.
 
 Examples:
   proglog dev

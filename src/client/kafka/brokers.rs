@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::config::{Address, KafkaConfig};
+use super::config::{Address, KafkaConfig, Sasl, TokenLogin};
 use super::connection::Connection;
 use super::error::{KafkaError, unavailable};
 use super::layout::Layout;
-use super::login::log_in;
+use super::login;
 use super::retries::Retries;
 use crate::locks::Mutex;
 use crate::net::first_success;
@@ -86,14 +86,23 @@ impl Brokers {
     }
 
     async fn open(&self, address: &Address) -> Result<Session, KafkaError> {
-        let mut connection = Connection::open(address, &self.config).await?;
-        let start = Instant::now();
-        let lifetime: Option<Duration> = match &self.config.sasl {
-            Some(sasl) => log_in(&mut connection, sasl).await?,
-            None => None,
-        };
-        let renew_at = lifetime.and_then(|lifetime| start.checked_add(lifetime / 4 * 3));
-        Ok(Session { connection, renew_at })
+        let connect = || Connection::open(address, &self.config);
+        match self.config.sasl.as_deref() {
+            None => Ok(Session { connection: connect().await?, renew_at: None }),
+            Some(Sasl::Password(password)) => {
+                let mut connection = connect().await?;
+                let lifetime = login::with_password(&mut connection, password).await?;
+                Ok(Session { connection, renew_at: renewal(lifetime) })
+            }
+            Some(Sasl::Token(TokenLogin { command, extensions })) => {
+                // The token comes first, because a broker doesn't wait long for a login.
+                let token = command.token().await?;
+                let mut connection = connect().await?;
+                let lifetime = login::with_token(&mut connection, &token, extensions).await?;
+                let renew_at = renewal(lifetime).into_iter().chain(token.renew_at).min();
+                Ok(Session { connection, renew_at })
+            }
+        }
     }
 
     /// Sends a request to whichever broker responds first, and returns its address, too.
@@ -134,4 +143,9 @@ impl Brokers {
         *self.known.lock() = known;
         Ok(layout)
     }
+}
+
+/// When to replace a session that has just begun, if the broker limits its lifetime.
+fn renewal(lifetime: Option<Duration>) -> Option<Instant> {
+    Instant::now().checked_add(lifetime? / 4 * 3)
 }

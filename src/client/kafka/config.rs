@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::certificates;
 use super::error::{KafkaError, bad_config};
 use super::properties::{Jaas, Properties};
+use super::token_command::TokenCommand;
 use crate::net::strip_brackets;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::{Secret, read_shared_secret};
@@ -19,8 +20,11 @@ const DEFAULT_PORT: u16 = 9092;
 const LOGIN_CLASSES: [&str; 3] =
     ["sasl.client.callback.handler.class", "sasl.login.callback.handler.class", "sasl.login.class"];
 
-const OTHER_LOGIN: &str = "use a listener with SCRAM, PLAIN or client certificates; \
+const OTHER_LOGIN: &str = "use a listener with SCRAM, PLAIN, OAUTHBEARER or client certificates; \
     kafka-configs.sh creates a user for SCRAM";
+
+/// The mechanisms for which a command prints a token. A listener for Amazon's IAM takes OAUTHBEARER, too.
+const OF_TOKENS: [&str; 2] = ["OAUTHBEARER", "AWS_MSK_IAM"];
 
 /// How to reach a cluster.
 #[derive(Clone, Debug)]
@@ -45,7 +49,20 @@ pub(super) struct Address {
 }
 
 #[derive(Debug)]
-pub(super) struct Sasl {
+pub(super) enum Sasl {
+    Password(PasswordLogin),
+    Token(TokenLogin),
+}
+
+#[derive(Debug)]
+pub(super) struct TokenLogin {
+    pub(super) command: TokenCommand,
+    /// Pairs like `logicalCluster=lkc-1`, which some hosted services need beside the token (KIP-342).
+    pub(super) extensions: Vec<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct PasswordLogin {
     /// `None` stands for PLAIN.
     pub(super) scram: Option<ScramHash>,
     pub(super) user: String,
@@ -57,6 +74,7 @@ impl KafkaConfig {
     pub(crate) fn load(
         bootstrap: Option<&str>,
         file: Option<&Path>,
+        token_command: Option<&str>,
     ) -> Result<KafkaConfig, KafkaError> {
         let mut config = KafkaConfig {
             notes: Vec::new(),
@@ -68,7 +86,9 @@ impl KafkaConfig {
             sasl: None,
         };
         if let Some(path) = file {
-            config.read(path)?;
+            config.read(path, token_command)?;
+        } else if token_command.is_some() {
+            return Err(token_needs_tls());
         }
         if config.bootstrap.is_empty() {
             let error = bad_config("no address of a Kafka broker is given");
@@ -77,7 +97,7 @@ impl KafkaConfig {
         Ok(config)
     }
 
-    fn read(&mut self, path: &Path) -> Result<(), KafkaError> {
+    fn read(&mut self, path: &Path, token_command: Option<&str>) -> Result<(), KafkaError> {
         let (bytes, exposure) =
             read_shared_secret(path).map_err(|it| bad_config(it.to_string()))?;
         let in_file = |error: KafkaError| KafkaError {
@@ -86,8 +106,9 @@ impl KafkaConfig {
         };
         let mut properties =
             Properties::parse(bytes.expose()).map_err(bad_config).map_err(in_file)?;
-        self.apply(&mut properties).map_err(in_file)?;
-        let has_secret = self.sasl.is_some() || certificates::contains(&bytes, "PRIVATE KEY");
+        self.apply(&mut properties, token_command).map_err(in_file)?;
+        let has_password = matches!(self.sasl.as_deref(), Some(Sasl::Password(_)));
+        let has_secret = has_password || certificates::contains(&bytes, "PRIVATE KEY");
         if has_secret && let Some(exposure) = exposure {
             self.notes.push(exposure.to_string());
         }
@@ -99,7 +120,11 @@ impl KafkaConfig {
         Ok(())
     }
 
-    fn apply(&mut self, properties: &mut Properties) -> Result<(), KafkaError> {
+    fn apply(
+        &mut self,
+        properties: &mut Properties,
+        token_command: Option<&str>,
+    ) -> Result<(), KafkaError> {
         if properties.take("config.providers").is_some() {
             let error = bad_config("config.providers can't be used, because it names Java classes");
             return Err(error.hint("remove it, and replace each ${...} by its value"));
@@ -118,8 +143,13 @@ impl KafkaConfig {
             let error = bad_config("security.protocol has an unknown value");
             return Err(error.hint("use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"));
         }
-        if protocol.starts_with("SASL") {
-            self.sasl = Some(Arc::new(sasl(properties)?));
+        if let Some(command) = token_command {
+            if protocol != "SASL_SSL" {
+                return Err(token_needs_tls());
+            }
+            self.sasl = Some(Arc::new(Sasl::Token(token_login(properties, command)?)));
+        } else if protocol.starts_with("SASL") {
+            self.sasl = Some(Arc::new(Sasl::Password(password_login(properties)?)));
         }
         if protocol.ends_with("SSL") {
             self.tls = Some(certificates::tls(properties, &mut self.notes)?);
@@ -128,7 +158,29 @@ impl KafkaConfig {
     }
 }
 
-fn sasl(properties: &mut Properties) -> Result<Sasl, KafkaError> {
+fn token_needs_tls() -> KafkaError {
+    bad_config("--kafka-token-command needs TLS, because whoever reads a token can use it")
+        .hint("set security.protocol=SASL_SSL in the file of --kafka-config")
+}
+
+/// The settings with which Kafka's own clients get a token stay unused, so the same file serves both.
+fn token_login(properties: &mut Properties, command: &str) -> Result<TokenLogin, KafkaError> {
+    if mechanism_name(properties).is_some_and(|name| !OF_TOKENS.contains(&name.as_str())) {
+        let error =
+            bad_config("sasl.mechanism isn't one for tokens, but --kafka-token-command is given");
+        return Err(error.hint("set it to OAUTHBEARER, or leave out the command"));
+    }
+    let list = properties.take("sasl.oauthbearer.extensions").unwrap_or_default();
+    let pairs = list.split(',').map(str::trim).filter(|pair| !pair.is_empty());
+    let extensions = Vec::from_iter(pairs.map(str::to_owned));
+    if extensions.iter().any(|pair| !pair.contains('=') || pair.contains(char::is_control)) {
+        let error = bad_config("sasl.oauthbearer.extensions is malformed");
+        return Err(error.hint("write it as NAME=VALUE,NAME=VALUE"));
+    }
+    Ok(TokenLogin { command: TokenCommand::new(command), extensions })
+}
+
+fn password_login(properties: &mut Properties) -> Result<PasswordLogin, KafkaError> {
     let scram = mechanism(properties)?;
     if let Some(key) = LOGIN_CLASSES.iter().find(|key| properties.take(key).is_some()) {
         let error = bad_config(format!("{key} can't be used, because it names a Java class"));
@@ -142,23 +194,30 @@ fn sasl(properties: &mut Properties) -> Result<Sasl, KafkaError> {
         bad_config("security.protocol asks for SASL, but the user or the password is missing")
             .hint("set sasl.jaas.config, or sasl.username and sasl.password")
     })?;
-    Ok(Sasl { scram, user, password: password.into_bytes().into() })
+    Ok(PasswordLogin { scram, user, password: password.into_bytes().into() })
+}
+
+fn mechanism_name(properties: &mut Properties) -> Option<String> {
+    let name = properties.take("sasl.mechanism").or_else(|| properties.take("sasl.mechanisms"));
+    name.map(|name| name.to_ascii_uppercase())
 }
 
 fn mechanism(properties: &mut Properties) -> Result<Option<ScramHash>, KafkaError> {
-    let name = properties.take("sasl.mechanism").or_else(|| properties.take("sasl.mechanisms"));
-    let unsupported = |what: &str| {
-        Err(bad_config(format!("sasl.mechanism is {what}, which isn't supported"))
-            .hint(OTHER_LOGIN))
-    };
-    match name.map(|name| name.to_ascii_uppercase()).as_deref() {
+    match mechanism_name(properties).as_deref() {
         Some("PLAIN") => Ok(None),
         Some("SCRAM-SHA-256") => Ok(Some(ScramHash::Sha256)),
         Some("SCRAM-SHA-512") => Ok(Some(ScramHash::Sha512)),
-        Some("GSSAPI") => unsupported("GSSAPI (Kerberos)"),
-        Some(known @ ("OAUTHBEARER" | "AWS_MSK_IAM")) => unsupported(known),
-        _ => Err(bad_config("sasl.mechanism is missing, or has an unknown value")
-            .hint("use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; Kerberos isn't supported")),
+        Some("GSSAPI") => {
+            Err(bad_config("sasl.mechanism is GSSAPI (Kerberos), which isn't supported")
+                .hint(OTHER_LOGIN))
+        }
+        Some(name) if OF_TOKENS.contains(&name) => {
+            Err(bad_config(format!("sasl.mechanism is {name}, which needs a token"))
+                .hint("give --kafka-token-command a command that prints one"))
+        }
+        _ => Err(bad_config("sasl.mechanism is missing, or has an unknown value").hint(
+            "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER; Kerberos isn't supported",
+        )),
     }
 }
 

@@ -1,18 +1,19 @@
-//! Logs in on a new connection, with SASL's mechanisms PLAIN and SCRAM.
+//! Logs in on a new connection, with SASL's mechanisms PLAIN, SCRAM and OAUTHBEARER.
 
 use std::time::Duration;
 
-use super::config::Sasl;
+use super::config::PasswordLogin;
 use super::connection::Connection;
 use super::error::{KafkaError, KafkaErrorKind};
+use super::token_command::Token;
 use crate::security::{ScramClient, Secret};
 use crate::wire::kafka::error_code::UNSUPPORTED_SASL_MECHANISM;
 use crate::wire::kafka::queries::session::{SaslAuthenticate, SaslHandshake, SaslStep};
 
 /// Returns the lifetime of the session, if the broker limits it.
-pub(super) async fn log_in(
+pub(super) async fn with_password(
     connection: &mut Connection,
-    sasl: &Sasl,
+    sasl: &PasswordLogin,
 ) -> Result<Option<Duration>, KafkaError> {
     choose_mechanism(connection, sasl.scram.map_or("PLAIN", |hash| hash.mechanism())).await?;
     let password = sasl.password.expose();
@@ -31,7 +32,34 @@ pub(super) async fn log_in(
         let message = Secret::from([b"\0", sasl.user.as_bytes(), b"\0", password].concat());
         step(connection, message.expose()).await?
     };
-    Ok(u64::try_from(last.session_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis))
+    Ok(lifetime(&last))
+}
+
+/// Like [`with_password`], with the message of RFC 7628.
+pub(super) async fn with_token(
+    connection: &mut Connection,
+    token: &Token,
+    extensions: &[String],
+) -> Result<Option<Duration>, KafkaError> {
+    choose_mechanism(connection, "OAUTHBEARER").await?;
+    let end = String::from_iter(extensions.iter().map(|pair| format!("\x01{pair}"))) + "\x01\x01";
+    let start: &[u8] = b"n,,\x01auth=Bearer ";
+    let message = Secret::from([start, token.bytes.expose(), end.as_bytes()].concat());
+    let last = connection.ask(&SaslAuthenticate { message: message.expose() }).await?;
+
+    // Apache Kafka rejects a token without an error code, by a challenge that holds the reason.
+    if last.error == 0 && last.message.is_empty() {
+        return Ok(lifetime(&last));
+    }
+    let reason =
+        token.redact(&format!("{}{}", last.reason, String::from_utf8_lossy(&last.message)));
+    let message = format!("{} has rejected the token: {reason}", connection.address);
+    let hint = "check the issuer, the audience and the expiry of the token that --kafka-token-command prints";
+    Err(KafkaErrorKind::Login.because(message).hint(hint))
+}
+
+fn lifetime(last: &SaslStep) -> Option<Duration> {
+    u64::try_from(last.session_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis)
 }
 
 async fn choose_mechanism(connection: &mut Connection, mechanism: &str) -> Result<(), KafkaError> {

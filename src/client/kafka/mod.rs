@@ -7,7 +7,7 @@
 //!
 //! - `types`, `error`: what the calls take and return
 //! - `properties`, `config`, `certificates`: the properties file of Kafka's tools or of kcat
-//! - `connection`, `login`: one connection to one broker
+//! - `connection`, `login`, `token_command`: one connection to one broker
 //! - `brokers`, `layout`, `retries`: the connections to a cluster, the leaders of partitions, and when to try again
 //! - `topics`, `groups`, `reading`: the operations
 //! - `calls`: their blocking form
@@ -16,7 +16,7 @@
 //! - The client only reads. It joins no group, and sends no request that could create a topic. That rules out even
 //!   FindCoordinator, which creates `__consumer_offsets`.
 //! - A denied or failed request is an error, and never an empty result.
-//! - No message and no `Debug` output holds a password or a key.
+//! - No message and no `Debug` output holds a password, a token or a key.
 //! - The memory for records doesn't depend on the number of partitions or brokers.
 
 mod brokers;
@@ -33,6 +33,7 @@ mod reading;
 mod retries;
 #[cfg(test)]
 mod tests;
+mod token_command;
 mod topics;
 mod types;
 

@@ -51,6 +51,13 @@ pub(super) struct KafkaArgs {
     #[arg(long, env = "PROGLOG_KAFKA_CONFIG", value_name = "FILE")]
     kafka_config: Option<PathBuf>,
 
+    /// Log in to --kafka with the token that this shell command prints: for OAuth, or Amazon's IAM
+    ///
+    /// It needs security.protocol=SASL_SSL in --kafka-config. The command runs again before the token ends, and has 30s
+    /// each time. Its standard error is dropped, because that may show the token.
+    #[arg(long, env = "PROGLOG_KAFKA_TOKEN_COMMAND", value_name = "COMMAND")]
+    kafka_token_command: Option<String>,
+
     /// The last run of a move from Kafka: fail if a transaction is open, an end moves, or a group has members
     #[arg(long = "final")]
     pub(super) is_final: bool,
@@ -70,6 +77,7 @@ impl KafkaArgs {
         let has_kafka = self.kafka.is_some();
         flag_requirements::check(&[
             ("--kafka-config", is_said("kafka_config"), "--kafka", has_kafka),
+            ("--kafka-token-command", is_said("kafka_token_command"), "--kafka", has_kafka),
             ("--final", self.is_final, "--kafka", has_kafka),
         ])?;
         match OF_OTHER_SOURCES.into_iter().find(|id| has_kafka && is_said(id)) {
@@ -100,7 +108,8 @@ impl KafkaArgs {
                 "stop the run with --follow, and then run the command with --final instead",
             ));
         }
-        let config = KafkaConfig::load(Some(brokers), self.kafka_config.as_deref());
+        let token_command = self.kafka_token_command.as_deref();
+        let config = KafkaConfig::load(Some(brokers), self.kafka_config.as_deref(), token_command);
         let mut config = config.map_err(|error| Failure::from(&BackupError::from(error)))?;
         let default = if follows { RETRY_WHILE_FOLLOWING } else { config.retry_for };
         config.retry_for = retry_for.unwrap_or(default);

@@ -9,13 +9,14 @@ use crate::cli::reporting::failure::Failure;
 
 /// The variables that could lead a `proglog` in the command to a real directory, server, bucket or cluster, or to a
 /// real server's users or certificates.
-const REMOVED_VARIABLES: [&str; 8] = [
+const REMOVED_VARIABLES: [&str; 9] = [
     "PROGLOG_CONFIG",
     "PROGLOG_HTTP",
     "PROGLOG_BUCKET",
     "PROGLOG_JOIN",
     "PROGLOG_INITIAL_NODES",
     "PROGLOG_KAFKA_CONFIG",
+    "PROGLOG_KAFKA_TOKEN_COMMAND",
     "PROGLOG_USERS_FILE",
     "PROGLOG_OUT",
 ];

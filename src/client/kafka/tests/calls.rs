@@ -180,7 +180,7 @@ fn the_first_contact_with_a_wrong_port_says_why() {
             assert!(stream.read(&mut [0; 1024]).expect("a request") > 0);
             stream.write_all(response).expect("a response");
         });
-        let mut config = KafkaConfig::load(Some(&address), None).expect("a configuration");
+        let mut config = KafkaConfig::load(Some(&address), None, None).expect("a configuration");
         config.contact_for = Duration::ZERO;
         let client = KafkaClient::new(config, || false).expect("a client");
         let error = client.metadata().expect_err("it isn't Kafka");

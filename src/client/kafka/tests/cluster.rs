@@ -69,7 +69,7 @@ impl Cluster {
 
     pub(super) fn config(&self) -> KafkaConfig {
         let address = format!("127.0.0.1:{}", self.script.lock().ports[0]);
-        KafkaConfig::load(Some(&address), None).expect("a configuration")
+        KafkaConfig::load(Some(&address), None, None).expect("a configuration")
     }
 
     pub(super) fn client(&self, retry_for: Duration) -> KafkaClient {

@@ -3,6 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
+use crate::client::kafka::config::Sasl;
 use crate::client::kafka::{KafkaConfig, KafkaError};
 use crate::security::syntax::credential::ScramHash;
 
@@ -10,7 +11,7 @@ fn load_with_mode(bytes: &[u8], mode: u32) -> Result<KafkaConfig, KafkaError> {
     let file = tempfile::NamedTempFile::new().expect("a file");
     fs::write(&file, bytes).expect("written");
     fs::set_permissions(&file, Permissions::from_mode(mode)).expect("permissions");
-    KafkaConfig::load(Some("kafka:1"), Some(file.path()))
+    KafkaConfig::load(Some("kafka:1"), Some(file.path()), None)
 }
 
 fn load(text: &str) -> Result<KafkaConfig, KafkaError> {
@@ -44,7 +45,7 @@ fn a_login_is_the_same_however_its_file_was_saved() {
         ] {
             let config = load_with_mode(&bytes, 0o600).expect("a configuration");
             assert!(config.notes.is_empty() && config.tls.is_none(), "{config:?}");
-            let sasl = config.sasl.expect("a login");
+            let Some(Sasl::Password(sasl)) = config.sasl.as_deref() else { panic!("{config:?}") };
             assert_eq!((sasl.scram, &*sasl.user), (Some(ScramHash::Sha512), "zoë"));
             assert_eq!(sasl.password.expose(), r#"ü \;"=\"#.as_bytes());
         }
@@ -84,7 +85,7 @@ fn a_key_that_the_login_depends_on_is_an_error_with_a_remedy() {
         (ssl, "ssl.key.location=DIR/ca", "ssl.certificate.location"),
         (ssl, "ssl.crl.location=crl.pem", "remove it"),
         (sasl, "sasl.mechanism=GSSAPI", "SCRAM"),
-        (sasl, "sasl.mechanism=OAUTHBEARER", "SCRAM"),
+        (sasl, "sasl.mechanism=OAUTHBEARER", "--kafka-token-command"),
         (sasl, "sasl.login.class=Vault", "sasl.password"),
         (sasl, "sasl.jaas.config=PlainLoginModule required password=\"sesame", "backslash"),
         (sasl, "sasl.jaas.config=Krb5LoginModule required password=sesame;", "SCRAM"),
@@ -120,11 +121,43 @@ fn certificates_can_stand_in_the_file() {
 
 #[test]
 fn addresses_are_written_as_for_kafkas_clients() {
-    let config = KafkaConfig::load(Some("a:1, SSL://b.c:2,[::1]:3,d,"), None).expect("addresses");
+    let config =
+        KafkaConfig::load(Some("a:1, SSL://b.c:2,[::1]:3,d,"), None, None).expect("addresses");
     let addresses = Vec::from_iter(config.bootstrap.iter().map(ToString::to_string));
     assert_eq!(addresses, ["a:1", "b.c:2", "[::1]:3", "d:9092"]);
     for bad in ["", ":1", "a:b", "a:70000", "ann:sesame@a:1"] {
-        let error = KafkaConfig::load(Some(bad), None).expect_err(bad);
+        let error = KafkaConfig::load(Some(bad), None, None).expect_err(bad);
         assert!(!error.message.contains("sesame"), "{error}");
     }
+}
+
+#[test]
+fn a_token_is_only_sent_over_tls() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let ca = rcgen::generate_simple_self_signed(["ca".to_owned()]).expect("a CA").cert.pem();
+    fs::write(dir.path().join("ca"), ca).expect("written");
+    let load = |lines: &str| {
+        let file = dir.path().join("properties");
+        let ca = format!("ssl.ca.location={}/ca", dir.path().display());
+        fs::write(&file, format!("security.protocol=SASL_SSL\n{ca}\n{lines}")).expect("written");
+        KafkaConfig::load(Some("kafka:1"), Some(file.as_path()), Some("echo sesame"))
+    };
+
+    for mechanism in ["", "oauthbearer", "AWS_MSK_IAM"] {
+        let lines = format!("sasl.mechanism={mechanism}\nsasl.oauthbearer.extensions=a=1, b=2");
+        let config = load(&lines).expect(mechanism);
+        let Some(Sasl::Token(login)) = config.sasl.as_deref() else { panic!("{config:?}") };
+        assert_eq!(login.extensions, ["a=1", "b=2"]);
+        assert!(config.tls.is_some() && !format!("{config:?}").contains("sesame"));
+    }
+    for (line, said) in [
+        ("security.protocol=SASL_PLAINTEXT", "needs TLS"),
+        ("security.protocol=PLAINTEXT", "needs TLS"),
+        ("sasl.mechanism=PLAIN", "isn't one for tokens"),
+        ("sasl.oauthbearer.extensions=a", "is malformed"),
+    ] {
+        assert!(load(line).expect_err(line).message.contains(said), "{line}");
+    }
+    let without_file = KafkaConfig::load(Some("kafka:1"), None, Some("echo sesame"));
+    assert!(without_file.expect_err("no TLS").message.contains("needs TLS"));
 }
