@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::OutcomeWatch;
-use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::bounds::Bounds;
 
 /// The lost offsets, unless all of them are deleted anyway.
 pub(in crate::log) fn find(

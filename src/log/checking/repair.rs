@@ -21,7 +21,7 @@ use crate::log::base::system::fs::{FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{LogsFolder, OutcomeWatch, SharedCatalog};
-use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::bounds::Bounds;
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 
 /// The changes that the user allows a repair to make.

@@ -17,7 +17,7 @@ use crate::log::base::types::{
 use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::segment::corruption;
-use crate::log::single::opening::bounds::{Bounds, lost_start_damage};
+use crate::log::single::bounds::{Bounds, lost_start_damage};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 use crate::log::single::opening::segment_state::State;
 

@@ -22,7 +22,7 @@ use crate::log::checking::repair::{self, Consent, Repaired};
 use crate::log::checking::repair_plan::{Plan, RepairStep};
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::LogReader;
-use crate::log::single::opening::bounds::{Bounds, lost_start_damage};
+use crate::log::single::bounds::{Bounds, lost_start_damage};
 use crate::log::single::transactions::Outcomes;
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.

@@ -28,7 +28,7 @@ use crate::log::base::system::fs::{FileId, FileSystem, OsFileSystem};
 use crate::log::base::types::{LogError, Offset, Recovery};
 use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
 use crate::log::segment::own_store::{FirstFrame, FirstFrames};
-use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::bounds::Bounds;
 use crate::log::single::opening::segment_state::CleanSegment;
 use crate::log::single::reading::ends::Ends;
 use crate::log::single::reading::frames::{FrameForm, Frames};

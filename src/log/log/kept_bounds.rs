@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset};
 use crate::log::log::Log;
-use crate::log::single::opening::bounds::{Bounds, lost_start_damage};
+use crate::log::single::bounds::{Bounds, lost_start_damage};
 
 impl Log {
     /// Makes closing the log save its bounds.

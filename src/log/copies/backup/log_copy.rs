@@ -10,7 +10,7 @@ use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::copies::receiver::Receiver;
 use crate::log::log::Log;
-use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::bounds::Bounds;
 use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::single::reading::frames::{FrameForm, Frames, tag_before};
 use crate::log::single::transactions::{Numbers, Outcomes};

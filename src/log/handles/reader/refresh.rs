@@ -11,7 +11,7 @@ use crate::log::base::system::fs::{Access, StorageFile, read_full};
 use crate::log::base::types::{LogError, Offset, Recovery};
 use crate::log::index::Index;
 use crate::log::segment::{Lookup, Segment};
-use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::bounds::Bounds;
 use crate::log::single::opening::examine::{self, OtherWriter, live_extent};
 use crate::log::single::opening::recover;
 use crate::log::single::opening::segment_state::{CleanSegment, SegmentReport};

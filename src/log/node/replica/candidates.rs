@@ -12,7 +12,7 @@ use super::claim::{Claim, Confirmation};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::log::Log;
-use crate::log::single::opening::bounds::lost_start_damage;
+use crate::log::single::bounds::lost_start_damage;
 use crate::log::single::opening::survey::Candidate;
 
 fn keys_of(log: LogId) -> RangeInclusive<(LogId, Offset)> {

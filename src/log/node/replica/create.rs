@@ -19,7 +19,7 @@ use crate::log::checking::losses;
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::log::Log;
 use crate::log::node::wal::{Boundary, Identity, MemberLog};
-use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::bounds::Bounds;
 use crate::log::single::writing::writer::{Role, start_segment};
 
 /// The largest frame that nodes can send to each other.

@@ -12,7 +12,7 @@ use crate::log::base::types::{LogConfig, LogError, Offset};
 use crate::log::catalog::Extent;
 use crate::log::handles::open_logs::Files;
 use crate::log::log::Log;
-use crate::log::single::opening::bounds::lost_start_damage;
+use crate::log::single::bounds::lost_start_damage;
 use crate::log::single::reading::view::SegmentInfo;
 use crate::log::single::writing::writer::Role;
 

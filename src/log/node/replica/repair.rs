@@ -19,7 +19,7 @@ use crate::log::base::system::dir::{LogDir, RAFT_DIR};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::log::Log;
-use crate::log::single::opening::bounds::lost_start_damage;
+use crate::log::single::bounds::lost_start_damage;
 use crate::log::single::packing::repair::{EarlyEnd, RepairedSegment, SegmentRepair};
 use crate::log::single::packing::repair_error::{Protection, RepairError};
 use crate::log::single::reading::frames::Frames;

@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use super::bounds::Bounds;
 use crate::log::base::system::dir::{Listing, LogDir};
 use crate::log::base::types::{CommitPolicy, LogConfig, LogError, Offset};
+use crate::log::single::bounds::Bounds;
 
 #[derive(Debug, Default)]
 pub(in crate::log) struct KeptBounds {

@@ -3,7 +3,6 @@
 //! `examine` reports on one segment, `recover` decides on all of them together and then makes the
 //! harmless changes. `survey` decides in its place for a damaged log of a node that has peers.
 
-pub(in crate::log) mod bounds;
 pub(in crate::log) mod bounds_state;
 pub(in crate::log) mod damage;
 pub(in crate::log) mod examine;

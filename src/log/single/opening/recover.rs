@@ -13,7 +13,6 @@ use std::sync::Arc;
 
 use tracing::warn;
 
-use super::bounds::Bounds;
 use super::examine::blank_report;
 use super::segment_state::{Files, SegmentReport, State};
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
@@ -27,6 +26,7 @@ use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{ENTRY_BYTES, Entry, EntryWriter};
 use crate::log::segment::pack::{Pack, rewrite};
 use crate::log::segment::{Lookup, corruption};
+use crate::log::single::bounds::Bounds;
 use crate::log::single::reading::view::View;
 
 /// Recovery's decisions for all segments of a log.
