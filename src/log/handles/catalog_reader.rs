@@ -102,14 +102,14 @@ impl CatalogReader {
     /// Like [`CatalogReader::locate`], also for a log that has lost all of its segments, if its end is still known.
     pub(crate) fn locate_for_repair(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
         let dir = self.file.folder.log_dir(&log.name, log.id);
-        if matches!(Bounds::load(&dir), Ok(Some(_))) { Ok(dir.path) } else { self.locate(log) }
+        if Bounds::is_end_saved(&dir) { Ok(dir.path) } else { self.locate(log) }
     }
 
-    /// Whether a log has had records, but has no saved bounds. Opens no file, since it is asked of all logs.
+    /// Whether a log has had records, but has no saved end. This doesn't open the log, since it is asked of all logs.
     pub(crate) fn lacks_bounds(&self, log: &LogEntry) -> bool {
         let dir = self.file.folder.log_dir(&log.name, log.id);
-        let len = |path: PathBuf| dir.fs.identify(&path).ok().map(|(_, len)| len);
-        len(dir.bounds_path()).unwrap_or(0) == 0 && len(dir.store_path(Offset(0))) != Some(0)
+        let is_new = matches!(dir.fs.identify(&dir.store_path(Offset(0))), Ok((_, 0)));
+        !is_new && !Bounds::is_end_saved(&dir)
     }
 
     /// Opens a log for reading.

@@ -147,17 +147,18 @@ impl LogReader {
         self.last.lock().recovery.clone()
     }
 
-    /// The offsets that the log had before its oldest segment when it was last closed, even if they are deleted.
+    /// The offsets that the log should have before its oldest segment, even if they are deleted.
     pub(crate) fn lost_start(&self) -> Result<Option<Range<Offset>>, LogError> {
         let oldest = self.view.segments_start();
         Ok(Bounds::load(&self.dir)?.and_then(|bounds| bounds.missing_before(oldest)))
     }
 
-    /// Saves the bounds of a log that was closed cleanly, and has none. Nobody may open it for writing meanwhile.
+    /// Saves the bounds of a log that needs no recovery, and has no saved end. Nobody may open it for writing meanwhile.
     pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
-        let bounds = Bounds { first: self.view.segments_start(), end: self.view.append_offset() };
+        let first = self.lost_start()?.map_or(self.view.segments_start(), |lost| lost.start);
+        let bounds = Bounds { first, end: self.view.append_offset() };
         let is_closed = !self.has_writer() && self.recovery().is_clean();
-        if !is_closed || bounds.end == Offset(0) || Bounds::load(&self.dir)?.is_some() {
+        if !is_closed || !bounds.has_end() || Bounds::is_end_saved(&self.dir) {
             return Ok(());
         }
         bounds.save(&self.dir)

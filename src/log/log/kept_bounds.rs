@@ -10,9 +10,20 @@ use crate::log::log::Log;
 use crate::log::single::bounds::{Bounds, lost_start_damage};
 
 impl Log {
-    /// Makes closing the log save its bounds.
+    /// Makes the log save its start while it is open, and its end when it is closed.
     pub(crate) fn keep_bounds(&self) {
         self.bounds.lock().is_kept = true;
+        self.continue_bounds();
+    }
+
+    /// Lets the writer save the start, unless the file proves a loss or the log has never had one.
+    pub(super) fn continue_bounds(&self) {
+        let kept = self.bounds.lock();
+        let is_due = kept.is_kept && kept.lost_start.is_none() && self.recovery.damage.is_empty();
+        drop(kept);
+        if is_due {
+            self.group_commit.writer().begin_saving_start();
+        }
     }
 
     /// The offsets that are missing before the oldest segment, unless all of them are deleted anyway.
@@ -35,6 +46,7 @@ impl Log {
         if is_covered && self.permanent_rejection().is_none() {
             Bounds::remove(&self.dir)?;
             self.bounds.lock().lost_start = None;
+            self.continue_bounds();
         }
         Ok(())
     }

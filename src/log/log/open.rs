@@ -186,7 +186,7 @@ impl Log {
         }
         let group_commit = Arc::new(GroupCommit::new(writer, config.max_waiting_bytes));
         let background_sync = start_background_sync(&dir, &config, &group_commit)?;
-        Ok(Log {
+        let log = Log {
             committed: match config.commit {
                 CommitPolicy::OnAppend => Arc::clone(&view),
                 CommitPolicy::Explicit => Arc::new(view.committed(view.first_local())),
@@ -204,7 +204,9 @@ impl Log {
             background_sync: Mutex::new(background_sync),
             dir,
             removing: Mutex::new(lock),
-        })
+        };
+        log.continue_bounds();
+        Ok(log)
     }
 }
 

@@ -242,7 +242,8 @@ impl Log {
         self.dir.sync()?;
         new.rename_index()?;
         let rest = self.view.segment_of(&self.dir, pack);
-        let writer = self.writer();
+        let mut writer = self.writer();
+        writer.raise_start(pack.head.base)?;
         let mut segments = self.view.segments().with_pack(rest);
         segments.remove_first(1);
         self.view.set_segments_start(pack.head.base);

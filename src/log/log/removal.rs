@@ -116,7 +116,7 @@ impl Log {
     /// Hides segment `number` of the list from readers, if it lies wholly below `offset` and isn't
     /// the active one. It has to be the oldest that they still see. Returns its base offset.
     fn hide(&self, number: usize, offset: Offset) -> Result<Option<Offset>, LogError> {
-        let writer = self.group_commit.writer();
+        let mut writer = self.group_commit.writer();
         if let Some(rejection) = writer.permanent_rejection() {
             return Err(rejection);
         }
@@ -128,6 +128,7 @@ impl Log {
         if oldest.next() > offset {
             return Ok(None);
         }
+        writer.raise_start(second.base)?;
         self.view.set_segments_start(second.base);
         Ok(Some(oldest.base))
     }

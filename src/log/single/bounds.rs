@@ -1,9 +1,9 @@
-//! The offsets that a standalone log had when it was last closed. Its segments alone can't show that the first or the
-//! last of them is missing.
+//! The offsets that a standalone log should have. Its segments alone can't show that the first or the last of them is
+//! missing.
 //!
-//! Invariant: the file never claims a record that was removed on purpose, or that wasn't durable. So it is written
-//! after the log is closed, and removed when the log is opened, unless it proves a loss. It needs no sync, since a file
-//! that is missing or torn claims nothing.
+//! Invariant: the file never claims a record that was removed on purpose, or that wasn't durable. So it has an end only
+//! while the log is closed, and its start is raised before a segment is removed. It needs no sync, since a file that is
+//! missing or torn claims nothing.
 
 use std::ops::Range;
 
@@ -20,10 +20,20 @@ const MAX_FILE_BYTES: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) struct Bounds {
     pub(in crate::log) first: Offset,
+    /// 0 while the log is open, and after a crash.
     pub(in crate::log) end: Offset,
 }
 
 impl Bounds {
+    /// The bounds of an open log, whose end keeps moving.
+    pub(in crate::log) const fn without_end(first: Offset) -> Bounds {
+        Bounds { first, end: Offset(0) }
+    }
+
+    pub(in crate::log) const fn has_end(&self) -> bool {
+        self.end.0 > 0
+    }
+
     /// `None` if there is no valid file. A bad sector in it must not keep an intact log from opening.
     pub(in crate::log) fn load(dir: &LogDir) -> Result<Option<Bounds>, LogError> {
         let path = dir.bounds_path();
@@ -41,6 +51,11 @@ impl Bounds {
             Ok(Bounds { first: Offset(message.number(3)?), end: Offset(message.number(4)?) })
         });
         Ok(decoded.ok())
+    }
+
+    /// Whether the directory has a readable file with an end.
+    pub(in crate::log) fn is_end_saved(dir: &LogDir) -> bool {
+        matches!(Bounds::load(dir), Ok(Some(bounds)) if bounds.has_end())
     }
 
     pub(in crate::log) fn save(self, dir: &LogDir) -> Result<(), LogError> {

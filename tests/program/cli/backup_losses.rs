@@ -160,6 +160,35 @@ fn no_removed_file_or_folder_takes_a_record_out_of_a_pruned_backup() {
 }
 
 #[test]
+fn pruning_tells_a_deleted_oldest_segment_from_a_truncated_one_beside_a_server_and_after_a_kill() {
+    let place = Place::new();
+    let server = place.serve_with(FLAGS);
+    place.run(&format!("topics create t{}", to(&server))).success();
+    let pruned = || {
+        place.run("backup copy --prune").success();
+        let offsets = offsets_in(&path(&place, "copy"));
+        [offsets["@default"][0], offsets["t"][0]]
+    };
+    for log in ["@default", "t"] {
+        append(&place, log, 7, &to(&server));
+    }
+    assert_eq!(pruned(), [0, 0]);
+
+    place.run(&format!("truncate --log t --before 2{}", to(&server))).success();
+    assert_eq!(pruned(), [0, 2]);
+    remove_matching(&place.log(), "0.");
+    remove_matching(&dir_of(&place.log(), "t"), "2.");
+    assert_eq!(pruned(), [0, 2], "PRUNED");
+
+    server.stop(Signal::KILL);
+    assert_eq!(pruned(), [0, 2], "PRUNED");
+    place.serve_with(FLAGS).stop(Signal::TERM);
+    assert_eq!(pruned(), [0, 2], "PRUNED");
+    place.run("truncate --log t --before 4").success();
+    assert_eq!(pruned(), [0, 4]);
+}
+
+#[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_backup_gets_all_that_a_server_can_read_whichever_files_are_gone() {
     // Each log has the segments 0, 2 and 4. A server keeps the last one open, unless it has closed the log.

@@ -59,7 +59,7 @@ impl KeptBounds {
         dir.list()
     }
 
-    /// Removes the file of an intact log that is about to change, unless it proves a loss.
+    /// Removes the file of an intact log whose end is about to move, unless it proves a loss.
     pub(in crate::log) fn begin_writing(&self, dir: &LogDir) -> Result<(), LogError> {
         match &self.lost_start {
             Some(Range { start, end }) => tracing::warn!(

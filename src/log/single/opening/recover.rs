@@ -66,7 +66,7 @@ impl RecoveryPlan {
 
     /// Reports damage if the log ends earlier than it did when it was closed. Only for a plan of all segments.
     pub(in crate::log) fn check_bounds(&mut self, dir: &LogDir, bounds: Option<Bounds>) {
-        let Some(bounds) = bounds else { return };
+        let Some(bounds) = bounds.filter(Bounds::has_end) else { return };
         if self.kept.is_empty() {
             // A segment without files stands for the lost ones.
             let base = bounds.start_without_segments();

@@ -14,6 +14,7 @@ mod batch_check;
 mod early_sync;
 mod full_disk;
 mod reset;
+mod saved_start;
 mod seal;
 mod space_needed;
 mod sync_progress;
@@ -94,6 +95,9 @@ pub(in crate::log) struct Writer {
     failure: Option<LogError>,
     /// The operation that needs free space, if a full disk is the only cause of `failure`.
     space_needed: Option<SpaceNeeded>,
+    /// Whether the file with the log's bounds follows the first stored offset.
+    saves_start: bool,
+    has_saved_start: bool,
     closed: bool,
     role: Role,
 }
@@ -159,6 +163,8 @@ impl Writer {
             was_truncated: false,
             failure: None,
             space_needed: None,
+            saves_start: false,
+            has_saved_start: false,
             closed: false,
             role,
         })
