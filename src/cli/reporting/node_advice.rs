@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::output::quoted;
+use super::suggestions::fill_name;
 use crate::log::node::wal::MemberLog;
 
 /// The way for damage in the segments and directories of a node's logs, unless [`for_obstacle`] has another.
@@ -68,11 +69,27 @@ pub(crate) fn replace(dir: &Path) -> String {
             "don't delete the directory, since this node has no peers. Restore a backup, or else {recover}"
         );
     }
-    format!(
+    let advice = format!(
         "don't delete the directory. If the other nodes have a quorum, replace this one: move the directory aside, start \
          the node with an empty one and --initial-nodes or --join, then run `proglog cluster replace NAME`. If their data \
          is lost for good, {recover}"
-    )
+    );
+    match name_of(dir) {
+        Some(name) => fill_name(&advice, &name),
+        None => advice,
+    }
+}
+
+/// The node's name, unless the damage hides it.
+#[cfg(feature = "program")]
+fn name_of(dir: &Path) -> Option<String> {
+    Some(crate::cluster::Membership::of(dir).ok()??.server?.name)
+}
+
+/// This build can't decode a membership.
+#[cfg(not(feature = "program"))]
+const fn name_of(_: &Path) -> Option<String> {
+    None
 }
 
 /// Whether the node is known to be the only one of its cluster.

@@ -291,7 +291,7 @@ async fn a_stopped_node_is_to_be_started_unless_that_mends_nothing() {
     );
     fs::rename(&root, root.with_extension("aside")).expect("moved");
     servers.start_one(HURT);
-    let replace = commands(&said)[0].replace("NAME", "c") + " --server ADDR";
+    let replace = format!("{} --server ADDR", commands(&said)[0]);
     until("the node votes", async || (shell(&servers, 0, &replace).exit == Some(0)).then_some(()))
         .await;
     assert_serves(&servers, HURT, [N_RECORDS - 1]).await;
