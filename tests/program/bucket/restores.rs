@@ -8,6 +8,7 @@ use proglog::log::CatalogReader;
 use super::support::{
     ALL, EVICTED, Server, assert_fails, command_in, documents, exit, lines, printed,
 };
+use crate::broker::support::until;
 use crate::kafka::{Transactional, code};
 use crate::s3::Fault;
 
@@ -31,6 +32,37 @@ fn a_drill_restores_all_logs_or_one_and_writes_nothing_to_the_bucket() {
         server.run(&format!("--dir {dir} verify --all")).success();
     }
     assert!(server.s3.requests()[n_earlier..].iter().all(|(method, _)| method == "GET"));
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn the_advice_for_a_deleted_active_store_saves_its_records_through_the_bucket() {
+    let mut server = Server::with_evicted();
+    let reader = CatalogReader::open(&server.servers.log_dir(0)).expect("a directory");
+    let catalog = reader.load().expect("a catalog");
+    let log = catalog.logs().find(|log| !log.name.is_default()).expect("the topic");
+    let store = reader.path_of(log).join(format!("{}.store", EVICTED.end));
+    std::fs::remove_file(store).expect("removed");
+
+    let advice = until("the status has advice", || {
+        let status = server.on_server("info").stdout;
+        status.lines().find(|line| line.contains("for a bucket")).map(str::to_owned)
+    });
+    let (_, of_bucket) = advice.split_once("for a bucket").expect("advice");
+    server.run(&command_in(of_bucket).replace("ADDR", &server.servers.grpc[0])).success();
+    server.servers.end(0, rustix::process::Signal::TERM);
+
+    let (_, rest) = of_bucket.split_once("none is lost").expect(&advice);
+    assert!(rest.contains("give its URL, and add --take-over --yes"), "{advice}");
+    let restore = command_in(rest).replace("DEST", &server.url);
+    server.run(&format!("{restore} --take-over --yes")).success();
+    server.run("--dir NEW_DIR verify").success();
+
+    // The older records stay in the bucket, so only a server can read them.
+    std::fs::remove_dir_all(server.servers.log_dir(0)).expect("removed");
+    std::fs::rename(server.path("NEW_DIR"), server.servers.log_dir(0)).expect("moved");
+    server.start_again();
+    assert_eq!(server.on_server("read --log t").success(), lines(ALL));
 }
 
 #[test]
