@@ -249,8 +249,11 @@ impl<'a> Replacement<'a> {
     }
 
     fn swap(&mut self, destination: Destination<'_>, may_pause: bool) -> Result<(), RestoreError> {
-        if self.plan.as_ref().is_some_and(|plan| plan.guards_clients() && plan.loses_records()) {
-            // The user gets no warning that groups may jump, so the server still has to prevent that.
+        // The user gets no warning that groups may jump, so even another leader has to prevent that.
+        let must_store_ends =
+            self.plan.as_ref().is_some_and(|plan| plan.guards_clients() && plan.loses_records());
+        if must_store_ends {
+            // A server that has come back as 0.1.7 would ignore the swap's condition.
             self.check_guards(&self.topics[0].planned()[..1])?;
         }
         self.check_producers(self.options.accepts_loss)?;
@@ -259,8 +262,14 @@ impl<'a> Replacement<'a> {
             successors: self.topics.iter().flat_map(Topic::successors).collect(),
             live: self.topics.iter().flat_map(Topic::copied).collect(),
             may_pause,
+            must_store_ends,
         };
-        self.server.replace_topics(&swap).map_err(RestoreError::Step)
+        match self.server.replace_topics(&swap).map_err(RestoreError::Step) {
+            Err(error) if must_store_ends && error.is(Rejection::UpgradeNeeded) => {
+                Err(RestoreError::OlderNode)
+            }
+            swapped => swapped,
+        }
     }
 
     /// Repeats the first check for these logs, and fails unless the server still guards the clients.

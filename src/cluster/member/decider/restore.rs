@@ -22,7 +22,14 @@ impl Decider {
                 let waiting =
                     "a consumer whose restored offset expires jumps to the end of its partition";
                 let stores_ends = self.require_feature(StoredFeature::SwapEnds, waiting).is_ok();
-                self.publish(&swap.change(stores_ends), &swap.restored(), &swap.live)
+                let logs = swap.restored();
+                if swap.must_store_ends
+                    && !stores_ends
+                    && !self.catalog.has_published(&RestoredLog::entries(&logs))
+                {
+                    return Err(LogError::UpgradeNeeded);
+                }
+                self.publish(&swap.change(stores_ends), &logs, &swap.live)
             }
             RestoreStep::Cancel(topics) => {
                 self.change(&Change::All(self.catalog.plan_cancellation(topics))).map(drop)

@@ -17,6 +17,8 @@ pub(crate) struct Swap {
     pub(crate) live: Vec<CopiedLog>,
     /// Whether appends are paused if only the ends of the live logs have moved.
     pub(crate) may_pause: bool,
+    /// Whether the swap fails if the server can't store the new logs' ends.
+    pub(crate) must_store_ends: bool,
 }
 
 /// A live log as it was copied.

@@ -54,6 +54,7 @@ impl extended::ReplaceTopicsRequest {
             logs: logs.collect(),
             live: live.collect(),
             may_pause: swap.may_pause,
+            must_guard_clients: swap.must_store_ends,
         }
     }
 
@@ -76,7 +77,12 @@ impl extended::ReplaceTopicsRequest {
                 last_tag: log.last_tag,
             });
         }
-        Ok(Swap { successors: successors.collect(), live, may_pause: self.may_pause })
+        Ok(Swap {
+            successors: successors.collect(),
+            live,
+            may_pause: self.may_pause,
+            must_store_ends: self.must_guard_clients,
+        })
     }
 }
 

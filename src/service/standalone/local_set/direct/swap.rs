@@ -21,6 +21,9 @@ pub(super) fn swap(slots: &Slots, request: &Swap, stores_ends: bool) -> Result<(
     if catalog.has_published(&entries) {
         return slots.directory.commit(change);
     }
+    if request.must_store_ends && !stores_ends {
+        return Err(LogError::UpgradeNeeded);
+    }
     // No append is rejected for a swap that the catalog's rules forbid anyway.
     catalog.edits_of(&change)?;
     let slot_of = |log: &LogEntry| slots.get(catalog.find_stored(&log.name, Some(log.id))?);
