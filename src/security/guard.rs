@@ -13,6 +13,7 @@ use super::access_error::{AccessError, CredentialKind};
 use super::acl::{AccessList, Action};
 use super::login::Passwords;
 use super::reload::Reload;
+use super::stored::{AccessTrust, Stored};
 use super::subject::{ANONYMOUS, BadSubject, Subject, check_subject};
 use super::token::{ProviderKeys, TokenError, Verifier};
 use super::users::{LoginError, Session, Users};
@@ -59,6 +60,8 @@ pub struct Guard {
     verifier: Option<Verifier>,
     users: Option<Users>,
     access_list: Option<AccessList>,
+    /// `None` without `--stored-access`.
+    access_trust: Option<Arc<AccessTrust>>,
     log_name: String,
     demands_identity: bool,
     n_unauthenticated: AtomicU64,
@@ -125,6 +128,7 @@ impl Guard {
             verifier,
             users,
             access_list,
+            access_trust: None,
             log_name,
             demands_identity,
             n_unauthenticated,
@@ -137,6 +141,21 @@ impl Guard {
     #[must_use]
     pub fn with_users(self, users: Users) -> Guard {
         Guard { users: Some(users), demands_identity: true, ..self }
+    }
+
+    /// Also uses the rules and users that the server has stored.
+    pub(crate) fn with_stored_access(self, trust: Arc<AccessTrust>) -> Guard {
+        Guard { access_trust: Some(trust), ..self }
+    }
+
+    pub(crate) const fn access_trust(&self) -> Option<&Arc<AccessTrust>> {
+        self.access_trust.as_ref()
+    }
+
+    /// The stored rules and users, as far as they count now. Never waits.
+    pub(crate) fn stored(&self) -> Stored {
+        let Some(trust) = &self.access_trust else { return Stored::Off };
+        trust.current().map_or(Stored::Untrusted, Stored::Trusted)
     }
 
     pub(crate) const fn passwords(&self) -> Passwords<'_> {

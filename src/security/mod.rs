@@ -5,7 +5,7 @@
 //! `acl` evaluates the ACL. [`tls`] does handshakes and reads the subject of verified certificates. Keys, certificates,
 //! users and policies are reloaded when their files change.
 //!
-//! This layer imports no other layer of this crate, only leaf modules such as `encoding`.
+//! Of the other layers, this one imports only the types of stored rules and users from `log`. `stored` leads to them.
 //!
 //! Invariants
 //! - A secret is read only from a file that nobody but its owner can read or write, or the group that root gave it to.
@@ -28,6 +28,7 @@ mod login;
 mod need;
 mod reload;
 mod secret;
+mod stored;
 mod subject;
 pub(crate) mod syntax;
 #[cfg(test)]
@@ -51,6 +52,7 @@ pub(crate) use need::{Need, Resource};
 pub use reload::Reload;
 pub(crate) use reload::reload_every;
 pub(crate) use secret::read_shared_secret;
+pub(crate) use stored::{AccessTrust, Stored};
 pub(crate) use subject::{ANONYMOUS, check_not_anonymous};
 pub(crate) use text::clean_pem;
 pub(crate) use token::ProviderKeys;

@@ -126,6 +126,11 @@ impl Admission {
         self.guard.as_ref().is_some_and(|guard| guard.has_acl())
     }
 
+    /// Whether the server runs with `--stored-access`.
+    pub(super) fn has_stored_access(&self) -> bool {
+        self.guard.as_ref().is_some_and(|guard| guard.access_trust().is_some())
+    }
+
     /// Checks the credentials of a request, and its caller's permission on the log that it names; `None` names the
     /// default log. Whether that log exists is for those with the permission to find out. A password counts
     /// only if `request_login` has attached the result of its check to the request.

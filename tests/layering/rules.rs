@@ -14,7 +14,7 @@ const LAYERS: [(&str, &[&str]); 20] = [
     ("records", &["log"]),
     ("text", &["records", "log", "decoding"]),
     ("wire", &["text", "records", "log", "zstd"]),
-    ("security", &["text_file", "net"]),
+    ("security", &["log", "text_file", "net"]),
     ("telemetry", &[]),
     ("bucket", &["log", "text"]),
     ("service", &["bucket", "decoding", "log", "text", "records", "wire", "security", "telemetry"]),

@@ -1,6 +1,6 @@
 //! The bytes of the catalog's first item, as `docs/internals/format-catalog.md` specifies it.
 
-mod fields;
+pub(super) mod fields;
 pub(in crate::log) mod transactions;
 
 use std::collections::BTreeSet;

@@ -8,6 +8,7 @@
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
 //! - `members`, `group_status`, `group_lag`, `group_reset`: consumer groups, their lag, and their resets
 //! - `transaction`: transactional ids and their open transactions
+//! - `access`: the ACL rules and the users that Kafka's tools have stored
 //! - `bucket`: the server's own manifests, and the evicted records of a log
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
@@ -21,6 +22,7 @@
 //! - A listed log has a directory with a segment: that is created first, and removed last.
 //! - A directory is removed only if the catalog marks its id as deleted.
 
+pub(crate) mod access;
 mod baseline;
 mod bucket;
 mod cached;

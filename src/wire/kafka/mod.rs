@@ -3,6 +3,7 @@
 //!
 //! Invariant: no count or length is trusted. Each is checked against the bytes that remain, and against a limit.
 
+pub(crate) mod acls;
 pub(crate) mod api_key;
 pub(crate) mod batch;
 mod batch_header;

@@ -7,7 +7,10 @@ pub(in crate::log) fn read_name(message: &mut MessageReader<'_>) -> Result<LogNa
     LogName::new(text(message, 2)?).map_err(|_| MALFORMED)
 }
 
-pub(super) fn text<'a>(message: &mut MessageReader<'a>, field: u8) -> Result<&'a str, DecodeError> {
+pub(in crate::log) fn text<'a>(
+    message: &mut MessageReader<'a>,
+    field: u8,
+) -> Result<&'a str, DecodeError> {
     str::from_utf8(message.bytes(field)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)
 }
 

@@ -1,7 +1,9 @@
-//! The requests that proglog sends as a client of Kafka, each with the decoding of its response. All of them only read.
+//! The requests that proglog sends as a client of Kafka, each with the decoding of its response. Only `CreateAcls`
+//! changes anything.
 //!
 //! The versions of each request range from one that Kafka 2.1 has to one that Kafka 4 has.
 
+pub(crate) mod acls;
 pub(crate) mod groups;
 pub(crate) mod partitions;
 mod query;
