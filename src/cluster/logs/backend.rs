@@ -228,6 +228,10 @@ impl Backend for Frontend {
         self.member.consensus.leading_term()
     }
 
+    fn following_term(&self) -> Option<u64> {
+        self.member.consensus.following_term()
+    }
+
     fn watch_state(&self) -> BrokerWatch {
         BrokerWatch::new(&self.broker_state)
     }

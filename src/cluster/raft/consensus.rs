@@ -157,6 +157,13 @@ impl Consensus {
         self.settled_term().filter(|_| self.leader() == Some(self.id()))
     }
 
+    /// The term in which this node follows another one, unless that leader has fallen silent.
+    pub(crate) fn following_term(&self) -> Option<u64> {
+        let leadership = self.leadership()?;
+        let follows = leadership.leader != self.id() && self.leader() == Some(leadership.leader);
+        follows.then_some(leadership.term)
+    }
+
     /// Proposes a round, and returns a future that resolves once it is executed here. Entries are appended in call
     /// order.
     pub(crate) async fn propose(

@@ -72,6 +72,8 @@ pub(super) struct Opened {
     /// The term in which this server coordinated transactions then. It is also `None` while they weren't offered, so
     /// that the client has to connect again, and learns of their APIs.
     pub(super) term: Option<u64>,
+    /// The term in which this server followed a leader then.
+    pub(super) following_term: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -179,8 +181,11 @@ impl Broker {
 
     /// Notes that a client has connected.
     pub(super) fn open_connection(&self) -> Opened {
-        let term = self.coordinating_term();
-        Opened { number: self.n_connections.fetch_add(1, Ordering::Relaxed), term }
+        Opened {
+            term: self.coordinating_term(),
+            following_term: self.logs.set().ok().and_then(|set| set.backend.following_term()),
+            number: self.n_connections.fetch_add(1, Ordering::Relaxed),
+        }
     }
 
     /// Returns a positive id. It differs from those of other connections, in case a client uses several in turn.

@@ -54,6 +54,15 @@ impl Call<'_> {
         self.confirmed.get_or_init(read).await.clone().map_err(|error| *error)
     }
 
+    /// Whether this node may leave a listing of groups or transactions to the leader, and return an empty one.
+    ///
+    /// Clients ask every node that they know, and merge the lists. So there has to be a leader, and the client has to
+    /// know it. After a change of the leader it may not, until a closed connection makes it ask for metadata.
+    pub(super) fn may_leave_listing_to_leader(&self) -> bool {
+        let term = self.set.backend.following_term();
+        term.is_some() && term == self.connection.following_term
+    }
+
     /// The client, for the trace of its changes.
     pub(super) fn actor(&self) -> Actor {
         Actor::new(PROTOCOL, Some(self.client.address), self.caller.name())

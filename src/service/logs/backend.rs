@@ -144,6 +144,11 @@ pub(crate) trait Backend: Send + Sync {
         BrokerWatch::default()
     }
 
+    /// The term in which this server follows a leader that it hears from. Never waits.
+    fn following_term(&self) -> Option<u64> {
+        None
+    }
+
     /// What the nodes of the cluster have last reported about their health. Never waits.
     fn health_of_nodes(&self) -> Vec<ServerHealth> {
         Vec::new()

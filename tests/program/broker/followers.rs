@@ -1,14 +1,15 @@
 //! Every node describes groups and returns their offsets, because admin clients keep asking a former coordinator.
+//! Only the leader lists groups and transactions.
 
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 use rustix::process::Signal;
 
 use crate::broker::consumer_protocol::Worker;
-use crate::broker::restarts::start_cluster;
+use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{Consumer, GROUP, Guarded, TOPIC, block_on, until};
 use crate::broker::wire::{Wire, find, text};
 use crate::kafka::{Commit, Connection, Fields, Member, Transactional, api, code};
-use crate::servers::{Servers, proglog};
+use crate::servers::{NAMES, Servers, proglog};
 
 /// Keeps the leader in its place on a busy machine.
 const NO_ELECTIONS: &str = "--election-timeout=4s";
@@ -109,4 +110,39 @@ fn a_follower_knows_all_that_was_acknowledged_and_without_a_quorum_closes_the_co
     describer.send(api::DESCRIBE_GROUPS, 0, &Fields::default().i32(1).string(GROUP));
     assert!(send_offset_fetch(&mut monitor).try_receive().is_none());
     assert!(describer.try_receive().is_none());
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_follower_returns_an_empty_listing_only_to_a_client_that_can_know_the_leader() {
+    const LIST_TRANSACTIONS: i16 = 66;
+    // The header's tagged fields, two empty filters, and the request's tagged fields.
+    let no_filters = Fields::default().raw(&[0, 1, 1, 0]);
+    let listings = [(api::LIST_GROUPS, Fields::default()), (LIST_TRANSACTIONS, no_filters)];
+    let are_served = |connections: &mut [Connection; 2]| {
+        [0, 1].map(|it| {
+            connections[it].send(listings[it].0, 0, &listings[it].1).try_receive().is_some()
+        })
+    };
+    let (mut servers, old) = start_cluster(&[NO_ELECTIONS]);
+    let addresses = servers.kafka.clone();
+    let connect = |node: usize| [(); 2].map(|()| Connection::to(&addresses[node]));
+    let new = (old + 1) % 3;
+    let follower = (old + 2) % 3;
+    let mut early = [old, follower].map(connect);
+    for connections in &mut early {
+        assert_eq!(are_served(connections), [true; 2]);
+    }
+
+    block_on(servers.run(old, &format!("cluster lead {}", NAMES[new]))).expect("a new leader");
+    assert_eq!(find_coordinator(&servers, None), new);
+    for connections in &mut early {
+        assert_eq!(are_served(connections), [false; 2], "the connections are older than the term");
+    }
+    assert_eq!(are_served(&mut connect(old)), [true; 2]);
+    assert_eq!(Connection::to(&addresses[follower]).groups(), Ok(Vec::new()));
+
+    servers.end(old, Signal::KILL);
+    servers.end(new, Signal::KILL);
+    until("it has no leader", || (are_served(&mut connect(follower)) == [false; 2]).then_some(()));
 }

@@ -134,6 +134,10 @@ def check_transactions_and_admin_clients_go_on_while_the_former_leader_is_down()
         for client in admin, admin_client(bootstrap_servers=leader):
             client.list_topics("orders", timeout=WAIT)
             listed = client.list_consumer_groups(request_timeout=WAIT).result()
+            # Each follower closes a connection from before the election, so that no listing is wrongly empty.
+            for _ in range(2):
+                if listed.errors:
+                    listed = client.list_consumer_groups(request_timeout=WAIT).result()
             assert ([each.group_id for each in listed.valid], listed.errors) == (["copiers"], []), listed.errors
             check_group(client)
         with contextlib.closing(kafka.KafkaAdminClient(bootstrap_servers=leader)) as other:

@@ -45,7 +45,7 @@ pub(in crate::server::kafka) async fn respond(
             transactions::commit_offsets(call, &claim, &member, &topics, out).await
         }
         Other::EndTxn { claim, is_commit } => transactions::end(call, &claim, is_commit, out).await,
-        Other::ListTransactions(filter) => transaction_admin::list(call, &filter, out).await,
+        Other::ListTransactions(filter) => transaction_admin::list(call, &filter, out).await?,
         Other::DescribeTransactions(ids) => transaction_admin::describe(call, ids, out).await,
         Other::DescribeProducers(topics) => transaction_admin::producers(call, topics, out).await,
         Other::ListOffsets(request) => list_offsets::list(call, request, out).await,
@@ -65,7 +65,7 @@ pub(in crate::server::kafka) async fn respond(
         Other::OffsetFetch(request) => offsets::fetch(call, request, out).await?,
         Other::OffsetDelete(group, topics) => offsets::delete(call, &group, &topics, out).await,
         Other::DescribeGroups(groups) => group_admin::describe(call, groups, out).await?,
-        Other::ListGroups(filter) => group_admin::list(call, &filter, out).await,
+        Other::ListGroups(filter) => group_admin::list(call, &filter, out).await?,
         Other::DeleteGroups(groups) => group_admin::delete(call, groups, out).await,
         Other::CreateTopics { topics, validate_only } => {
             topics::create(call, topics, validate_only, out).await

@@ -99,18 +99,14 @@ fn write_converted(out: &mut Writer, name: &str, group: &Description) {
     });
 }
 
-pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer) {
+/// Serves ListGroups. Returns `None` if an empty list would mislead the client, which closes the connection.
+pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer) -> Option<()> {
     let admits = |wanted: &[String], value: &str| {
         wanted.is_empty() || wanted.iter().any(|it| it.trim().eq_ignore_ascii_case(value))
     };
 
     let listed = async {
-        let mut groups = match call.broker.groups.list().await {
-            // Clients ask every node and merge the lists, so a node that isn't the coordinator returns an empty one.
-            Err(failure) if failure.code == code::NOT_COORDINATOR => return Ok(BTreeMap::new()),
-            groups => groups?,
-        };
-
+        let mut groups = call.broker.groups.list().await?;
         let catalog = call.catalog().await.map_err(of_coordinator)?;
         let open = catalog.open_transactions().filter_map(|(_, state)| state.open.as_ref());
         let pending = open.flat_map(|open| open.cursors.keys().map(|(group, _)| group.as_str()));
@@ -132,7 +128,15 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
         });
         Ok::<_, Failure>(groups)
     };
-    let listed = listed.await;
+    let listed = match listed.await {
+        Err(failure) if failure.code == code::NOT_COORDINATOR => {
+            if !call.may_leave_listing_to_leader() {
+                return None;
+            }
+            Ok(BTreeMap::new())
+        }
+        listed => listed,
+    };
 
     out.throttle(1).outcome("all groups", &listed);
     out.array(
@@ -142,6 +146,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
             out.since(4, |out| out.string(state)).since(5, |out| out.string(group_type))
         },
     );
+    Some(())
 }
 
 pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {

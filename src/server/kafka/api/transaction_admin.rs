@@ -37,11 +37,16 @@ const fn to_ms(timestamp_us: u64) -> i64 {
     (timestamp_us / 1000).cast_signed()
 }
 
-pub(super) async fn list(call: &Call<'_>, filter: &TransactionFilter, out: &mut Writer) {
-    // Clients ask every node and merge the lists, so a node that isn't the coordinator returns an empty one.
+/// Serves ListTransactions. Returns `None` if an empty list would mislead the client, which closes the connection.
+pub(super) async fn list(
+    call: &Call<'_>,
+    filter: &TransactionFilter,
+    out: &mut Writer,
+) -> Option<()> {
     let catalog = match call.set.backend.leading_term() {
         Some(_) => call.catalog().await.map(Some).map_err(of_coordinator),
-        None => Ok(None),
+        None if call.may_leave_listing_to_leader() => Ok(None),
+        None => return None,
     };
     let now_us = now_us();
     let ids = catalog.iter().flatten().flat_map(|catalog| catalog.transactions_after(""));
@@ -54,6 +59,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &TransactionFilter, out: &mut 
     out.array(Vec::from_iter(listed), |out, (id, state)| {
         out.string(id).i64(state.producer.id).string(state_name(state))
     });
+    Some(())
 }
 
 fn is_wanted(filter: &TransactionFilter, state: &TransactionState, now_us: u64) -> bool {
