@@ -1,7 +1,7 @@
 //! Asks every broker for the groups that it coordinates, and for their members and offsets. This is one attempt.
 //!
-//! A group whose coordinator is down or moving is in no broker's list. So the leaders of the topic that stores the
-//! groups have to be known, and to be the same before and after.
+//! A group whose coordinator is down or moving is in no broker's list. So the coordinators have to be known, and to
+//! be the same before and after.
 
 use std::collections::BTreeMap;
 
@@ -41,14 +41,22 @@ pub(super) async fn groups(brokers: &Brokers) -> Result<Groups, KafkaError> {
     Ok(Groups { groups: BTreeMap::from_iter(by_name).into_values().collect(), maybe_hidden })
 }
 
-/// The partitions of the offsets topic. There are none if no group has ever existed, or if the ACL hides the topic.
-fn coordinators(layout: &Layout) -> Result<&[PartitionMetadata], KafkaError> {
+/// The brokers that coordinate groups.
+#[derive(Debug, PartialEq)]
+enum Coordinators<'a> {
+    /// proglog's leader, which it names as the controller. Kafka names a random broker there.
+    Leader(i32),
+    /// The partitions of the offsets topic. There are none if no group has ever existed, or if the ACL hides the topic.
+    Partitions(&'a [PartitionMetadata]),
+}
+
+fn coordinators(layout: &Layout) -> Result<Coordinators<'_>, KafkaError> {
     let partitions = layout.topics.get(OFFSETS_TOPIC).map_or(&[][..], |topic| &topic.partitions);
-    if layout.has_controller && partitions.iter().all(|it| layout.brokers.contains_key(&it.leader))
-    {
-        Ok(partitions)
-    } else {
-        Err(unavailable("some groups have no coordinator"))
+    let have_leaders = partitions.iter().all(|it| layout.brokers.contains_key(&it.leader));
+    match layout.controller {
+        Some(leader) if layout.is_of_proglog() => Ok(Coordinators::Leader(leader)),
+        Some(_) if have_leaders => Ok(Coordinators::Partitions(partitions)),
+        _ => Err(unavailable("some groups have no coordinator")),
     }
 }
 
@@ -131,4 +139,27 @@ async fn offsets(
     }
     offsets.sort_by(|a, b| a.partition.cmp(&b.partition));
     Ok(offsets)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_controller_spoils_a_listing_of_proglog_but_not_one_of_kafka() {
+        for (id, has_moved) in [("0123456789abcdef", true), ("MkU3OEVBNTcwNTJENDM2Qg", false)] {
+            let [first, same, other, leaderless] =
+                [Some(1), Some(1), Some(2), None].map(|controller| Layout {
+                    cluster_id: Some(id.to_owned()),
+                    controller,
+                    may_describe: None,
+                    brokers: BTreeMap::new(),
+                    topics: BTreeMap::new(),
+                });
+            let before = coordinators(&first).expect("a controller");
+            assert_eq!(coordinators(&same).expect("a controller"), before);
+            assert_eq!(coordinators(&other).expect("a controller") != before, has_moved, "{id}");
+            assert!(coordinators(&leaderless).is_err());
+        }
+    }
 }

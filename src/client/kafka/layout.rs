@@ -11,7 +11,7 @@ use crate::wire::kafka::queries::topics::{ClusterMetadata, TopicMetadata};
 #[derive(Debug)]
 pub(super) struct Layout {
     pub(super) cluster_id: Option<String>,
-    pub(super) has_controller: bool,
+    pub(super) controller: Option<i32>,
     /// Whether the user may describe the cluster, if that was asked and the broker tells it.
     pub(super) may_describe: Option<bool>,
     pub(super) brokers: BTreeMap<i32, Address>,
@@ -23,11 +23,17 @@ impl Layout {
         let brokers = metadata.brokers.into_iter();
         Layout {
             cluster_id: metadata.id,
-            has_controller: metadata.has_controller,
+            controller: metadata.controller,
             may_describe: metadata.may_describe,
             brokers: brokers.map(|it| (it.id, Address { host: it.host, port: it.port })).collect(),
             topics: metadata.topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect(),
         }
+    }
+
+    /// Whether the cluster's id has proglog's form of 16 hexadecimal digits. Kafka's ids have 22 characters.
+    pub(super) fn is_of_proglog(&self) -> bool {
+        let id = self.cluster_id.as_deref().unwrap_or_default();
+        id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit())
     }
 
     pub(super) fn topic(&self, name: &str) -> Result<&TopicMetadata, KafkaError> {

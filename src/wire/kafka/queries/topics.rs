@@ -22,7 +22,7 @@ pub(crate) struct Metadata<'a> {
 pub(crate) struct ClusterMetadata {
     pub(crate) brokers: Vec<BrokerMetadata>,
     pub(crate) id: Option<String>,
-    pub(crate) has_controller: bool,
+    pub(crate) controller: Option<i32>,
     pub(crate) topics: Vec<TopicMetadata>,
     /// Whether the user may describe the cluster. `None` if the broker doesn't tell.
     pub(crate) may_describe: Option<bool>,
@@ -80,11 +80,11 @@ impl Query for Metadata<'_> {
         let _throttle_ms = r.i32()?;
         let brokers = r.array(broker)?;
         let id = r.nullable_string()?;
-        let has_controller = r.i32()? >= 0;
+        let controller = Some(r.i32()?).filter(|id| *id >= 0);
         let topics = r.array(topic)?;
         let operations = r.since(8, |r| r.i32().map(Some))?.filter(|bits| *bits != i32::MIN);
         let may_describe = operations.map(|bits| bits & DESCRIBE_BIT != 0);
-        Ok(ClusterMetadata { brokers, id, has_controller, topics, may_describe })
+        Ok(ClusterMetadata { brokers, id, controller, topics, may_describe })
     }
 }
 
