@@ -172,7 +172,7 @@ impl Broker {
     }
 
     /// The term in which this server coordinates transactions, if it does.
-    fn coordinating_term(&self) -> Option<u64> {
+    pub(super) fn coordinating_term(&self) -> Option<u64> {
         if !self.offers_transactions() {
             return None;
         }

@@ -130,6 +130,8 @@ struct Connection<'a, S> {
     codecs: ClientCodecs,
     is_kafka_python: bool,
     forgets_brokers: bool,
+    /// Whether this is Java's client, and it has sent only requests that any node serves.
+    is_java_lookup: bool,
 }
 
 /// Serves until the client closes the connection, a timeout expires, the server stops, or it becomes the leader (see
@@ -159,6 +161,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         codecs: ClientCodecs::default(),
         is_kafka_python: false,
         forgets_brokers: false,
+        is_java_lookup: false,
         opened,
         broker,
         client,
@@ -182,7 +185,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     async fn run(&mut self) -> End {
         let slots = self.slots;
-        let newer_term = self.broker.newer_term(self.opened);
+        let broker = self.broker;
         let mut shutdown = self.shutdown.clone();
         let idle_timeout = self.broker.config.idle_timeout.saturating_mul(IDLE_FACTOR);
         let mut expired = pin!(sleep_until(self.login.deadline));
@@ -192,9 +195,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 () = shutdown.requested() => {}
                 () = slots.requests.idle_for(idle_timeout) => {}
                 () = slots.http_end() => {}
-                () = newer_term => {}
             }
         }]);
+        let mut newer_term = FuturesUnordered::from_iter([broker.newer_term(self.opened)]);
         let max_bytes = self.broker.config.max_body_bytes as usize;
 
         while !self.is_ending {
@@ -212,6 +215,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                     Err(error) => Err(error.into()),
                 },
                 _ = ending.next() => Err(End::Quiet),
+                _ = newer_term.next() => self.end_unless_spared().map(|()| {
+                    newer_term.push(broker.newer_term(Opened { term: broker.coordinating_term(), ..self.opened }));
+                }),
                 () = &mut expired => Err(End::Quiet),
                 () = self.login.revoked() => Err(End::Quiet),
                 () = self.awaited_offsets.overdue(self.broker) => Err(End::Quiet),
@@ -221,6 +227,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             }
         }
         End::Quiet
+    }
+
+    /// Ends a connection from before this leader's term, unless Java's client only looks things up on it.
+    ///
+    /// That client asks for metadata on an open connection if it has one, and otherwise waits for the node that it is
+    /// connecting to. If that is a former leader which hangs, its records expire. The check of the term in `fencing`
+    /// still applies to a spared connection, and Java's client repeats the request that it rejects.
+    fn end_unless_spared(&self) -> Result<(), End> {
+        // A client learns of newer APIs only on a new connection.
+        let knows_all_apis = self.offered_protocol == Some(self.broker.offered_protocol());
+        if self.is_java_lookup && knows_all_apis { Ok(()) } else { Err(End::Quiet) }
     }
 
     /// Sends the response to the oldest produce request, and then to the following ones as far as they are complete.
@@ -309,6 +326,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
         let (DecodedRequest { request, .. }, mut element_memory) = self.admit(bytes).await?;
         let api = self.header.api();
+        self.is_java_lookup &= is_lookup(&request);
         // These requests may wait for a whole rebalance, so they release their reservations. The data that they leave
         // in the group counts towards the group's memory limit instead.
         if matches!(api, Some(ApiKey::JoinGroup | ApiKey::SyncGroup)) {
@@ -376,6 +394,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
         self.is_kafka_python = software.name == "kafka-python";
         self.forgets_brokers = software.forgets_brokers();
+        self.is_java_lookup = software.is_java();
         let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
         api::versions(
             self.header.version,
@@ -514,6 +533,17 @@ fn call<'a>(
         forgets_brokers: false,
         confirmed: <_>::default(),
     })
+}
+
+/// Whether a request belongs to a login, or is one that a client sends to whichever node it is connected to.
+const fn is_lookup(request: &Request) -> bool {
+    match request {
+        Request::Other(Other::InitProducerId(request)) => request.transactional_id.is_none(),
+        Request::Other(Other::Metadata { .. } | Other::FindCoordinator { .. })
+        | Request::SaslHandshake { .. }
+        | Request::SaslAuthenticate(_) => true,
+        _ => false,
+    }
 }
 
 fn no_login() -> End {

@@ -7,7 +7,8 @@
 //!
 //! A leader doesn't know which connections its predecessors have seen, so it closes those from before its term too.
 //! That happens as soon as the term begins: clients reopen an idle connection, but kafkajs never repeats a commit. The
-//! check of the term in this file is for the requests that arrive in that very moment.
+//! check of the term in this file is for the requests that arrive in that very moment, and for the connections of
+//! Java's client that the leader spares.
 
 use super::call::Call;
 use crate::log::{LogError, LogName, ProducerEpoch, Release, TransactionError, TransactionState};

@@ -48,6 +48,11 @@ impl Software {
         self.is_librdkafka() && !is_older
     }
 
+    /// Whether this is Apache Kafka's own client.
+    pub(crate) fn is_java(&self) -> bool {
+        self.name == "apache-kafka-java"
+    }
+
     /// A binding may give itself another name. By convention, its version then includes that of librdkafka.
     pub(crate) fn is_librdkafka(&self) -> bool {
         let Software { name, version } = self;

@@ -141,11 +141,20 @@ fn a_new_leader_continues_a_transaction_but_closes_connections_from_before_its_t
     let mut early = producer.reconnected(address);
     assert_eq!(early.abort(), Err(code::NOT_COORDINATOR));
     let mut idle = greeted(address);
+    let java = || Connection::of_software(address, "apache-kafka-java", "4.3.0");
+    let no_topics = Fields::default().i32(0);
+    let mut spared = Transactional { connection: java(), ..producer.reconnected(address) };
+    spared.connection.call(api::METADATA, 1, &no_topics);
+    let mut used = java();
+    assert_eq!(used.fetch(TOPIC, 0), Err(code::NOT_LEADER_OR_FOLLOWER));
 
     block_on(servers.run(old, &format!("cluster lead {}", NAMES[new]))).expect("a new leader");
     assert_eq!(find_coordinator(&servers, None), new);
     assert_eq!(early.try_end(false), None, "the connection of an earlier term is served");
     assert!(idle.try_receive().is_none(), "an idle connection is closed without a request");
+    assert!(used.try_receive().is_none(), "Java's client has asked for more than metadata");
+    spared.connection.call(api::METADATA, 1, &no_topics);
+    assert_eq!(spared.try_end(false), None, "the connection of an earlier term is served");
     assert_eq!(producer.abort(), Err(code::NOT_COORDINATOR));
     let mut client = Connection::to(address);
     assert_eq!(client.stable_offset_of(GROUP, TOPIC, 0), Err(code::UNSTABLE_OFFSET_COMMIT));
