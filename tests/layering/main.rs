@@ -1,5 +1,5 @@
 //! Holds the source to the rules of docs/internals/architecture.md and CONTRIBUTING.md: layer arrows point down, `log`
-//! keeps to itself, one place calls the file system, four places are unsafe, and nothing grows out of hand.
+//! keeps to itself, one place calls the file system, five places are unsafe, and nothing grows out of hand.
 //!
 //! - `rules`: the rules, and proof that each finds what breaks it
 //! - `imports`: the order of the folders in each layer, and that there is no cycle

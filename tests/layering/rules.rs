@@ -173,10 +173,11 @@ fn is_in_path(source: &Source, at: usize) -> bool {
 }
 
 pub(crate) fn unsafe_code(source: &Source) -> Vec<String> {
-    const UNSAFE: [&str; 4] = [
+    const UNSAFE: [&str; 5] = [
         "log/base/system/mmap.rs",
         "log/base/format/checksum/lanes.rs",
         "platform/libc_calls.rs",
+        "cli/system/file_limit.rs",
         "main.rs",
     ];
     if UNSAFE.contains(&source.path.as_str()) {

@@ -85,6 +85,18 @@ fn a_command_gets_the_addresses_and_standard_output_and_gives_the_exit_code() {
 }
 
 #[test]
+fn the_commands_of_dev_and_read_have_the_file_limit_of_their_caller() {
+    let script = r#"ulimit -Sn 200
+        "$0" dev -- sh -c 'ulimit -Sn'
+        echo tea | "$0" append >&2
+        "$0" read --cursor c -- sh -c 'ulimit -Sn'"#;
+    let place = Place::new();
+    let mut shell = Command::new("sh");
+    shell.args(["-ec", script, env!("CARGO_BIN_EXE_proglog")]).env("PROGLOG_DIR", place.log());
+    assert_eq!(run(shell).success(), "200\n200\n");
+}
+
+#[test]
 fn a_signal_goes_to_the_command_which_still_has_its_server() {
     let place = Place::new();
     let script = r#"trap '"$0" info && exit 7' TERM; echo started; while kill -0 $PPID; do sleep 0.01; done"#;

@@ -2,10 +2,11 @@
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Child;
 
 use crate::cli::commands::serve::ReadyAddresses;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::system::file_limit::unraised_command;
 
 /// The variables that could lead a `proglog` in the command to a real directory, server, bucket or cluster, or to a
 /// real server's users or certificates.
@@ -30,7 +31,7 @@ pub(super) struct WrappedCommand {
 
 impl WrappedCommand {
     pub(super) fn start(&self, addresses: &ReadyAddresses) -> Result<Child, Failure> {
-        let mut command = Command::new(&self.program);
+        let mut command = unraised_command(&self.program);
         for name in REMOVED_VARIABLES {
             command.env_remove(name);
         }

@@ -2,10 +2,11 @@
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, PipeWriter, Write};
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Child, ExitStatus};
 
 use super::watchdog::Watchdog;
 use crate::cli::reporting::output::quoted;
+use crate::cli::system::file_limit::unraised_command;
 
 /// The capacity of a pipe. Nobody can tell whether a command has read that much, so its exit code alone counts.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -38,7 +39,7 @@ impl Running {
         let watchdog = Watchdog::start(&input).map_err(|error| {
             io::Error::other(format!("its watchdog, /proc/self/exe, didn't start: {error}"))
         })?;
-        let process = Command::new(&words[0]).args(&words[1..]).stdin(reader).spawn()?;
+        let process = unraised_command(&words[0]).args(&words[1..]).stdin(reader).spawn()?;
         if let Some(watchdog) = &watchdog {
             watchdog.watch(&process);
         }
