@@ -1,5 +1,7 @@
-//! Recognizes an address that was meant for Kafka's clients or for HTTP. Such a port just closes a gRPC connection.
+//! Recognizes an address that was meant for Kafka's clients, for HTTP, or for clients with TLS. Such a port just closes
+//! the connection.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -9,7 +11,7 @@ use tonic::codegen::http::uri::Authority;
 
 use super::Client;
 use crate::net;
-use crate::security::tls::{self, Alpn};
+use crate::security::tls::{self, Alpn, ClientTls};
 
 /// How long the report of an error may wait for this diagnosis.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -32,7 +34,28 @@ pub(crate) struct WrongPort {
     pub(crate) purpose: &'static str,
 }
 
+/// Whether the server responds to plain text with an alert of TLS.
+pub(crate) async fn expects_tls(address: &Authority) -> bool {
+    /// The type of the record, and the major version of the protocol.
+    const ALERT_START: [u8; 2] = [0x15, 3];
+
+    let response = timeout(TIMEOUT, exchange::<2>(address, None, &api_versions())).await;
+    response == Ok(Some(ALERT_START))
+}
+
 impl Client {
+    /// The first of the listed addresses that expects TLS, if this client has none.
+    pub(crate) async fn find_tls_port(&self) -> Option<Authority> {
+        if self.shared.config.tls.is_some() {
+            return None;
+        }
+        let probes = self.address().split(',').map(|address| async move {
+            let address: Authority = address.trim().parse().ok()?;
+            expects_tls(&address).await.then_some(address)
+        });
+        join_all(probes).await.into_iter().flatten().next()
+    }
+
     /// The first of the listed addresses that responds to Kafka's protocol or to HTTP/1.
     pub(crate) async fn find_wrong_port(&self) -> Option<WrongPort> {
         let probes = self.address().split(',').map(|address| async move {
@@ -44,29 +67,36 @@ impl Client {
     }
 
     async fn probe(&self, address: &Authority) -> Option<&'static str> {
-        let api_versions = [&REQUEST_START[..], &CORRELATION_ID, &EMPTY_CLIENT_ID].concat();
-        let response = self.exchange(address, &api_versions).await;
+        let tls = self.shared.config.tls.as_ref();
+        let response: Option<ResponseStart> = exchange(address, tls, &api_versions()).await;
         if response.is_some_and(|response| response[4..8] == CORRELATION_ID) {
             return Some("Kafka's clients");
         }
         let request =
             format!("GET /livez HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-        let response = self.exchange(address, request.as_bytes()).await?;
+        let response: ResponseStart = exchange(address, tls, request.as_bytes()).await?;
         // A proxy for gRPC may speak HTTP/1, too. While its server is down, it responds with a status of 5xx.
         (response.starts_with(b"HTTP/1.") && !response.ends_with(b" 5")).then_some("HTTP")
     }
+}
 
-    /// Sends a request on a connection of its own.
-    async fn exchange(&self, address: &Authority, request: &[u8]) -> Option<ResponseStart> {
-        // With TLS, proglog's listeners for Kafka and HTTP reject a client that offers only HTTP/2.
-        let tls = self.shared.config.tls.as_ref();
-        let tls = tls.map(|tls| tls.connector(TIMEOUT).speaking(Alpn::Http1));
-        let open = |socket| tls::open(socket, address.host(), tls.as_ref());
-        let mut stream = net::connect(address.host(), address.port_u16()?, open).await.ok()?;
-        stream.write_all(request).await.ok()?;
-        stream.flush().await.ok()?;
-        let mut response = ResponseStart::default();
-        stream.read_exact(&mut response).await.ok()?;
-        Some(response)
-    }
+fn api_versions() -> Vec<u8> {
+    [&REQUEST_START[..], &CORRELATION_ID, &EMPTY_CLIENT_ID].concat()
+}
+
+/// Sends a request on a connection of its own, and returns the first bytes of the response.
+async fn exchange<const N: usize>(
+    address: &Authority,
+    tls: Option<&Arc<ClientTls>>,
+    request: &[u8],
+) -> Option<[u8; N]> {
+    // With TLS, proglog's listeners for Kafka and HTTP reject a client that offers only HTTP/2.
+    let tls = tls.map(|tls| tls.connector(TIMEOUT).speaking(Alpn::Http1));
+    let open = |socket| tls::open(socket, address.host(), tls.as_ref());
+    let mut stream = net::connect(address.host(), address.port_u16()?, open).await.ok()?;
+    stream.write_all(request).await.ok()?;
+    stream.flush().await.ok()?;
+    let mut response = [0; N];
+    stream.read_exact(&mut response).await.ok()?;
+    Some(response)
 }

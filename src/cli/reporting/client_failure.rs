@@ -1,6 +1,8 @@
 //! How a failure of the client ends the program. A server's rejection leads to the same exit code as the failure of a
 //! log in a directory, and to the same hint where there is one.
 
+use std::fmt::Display;
+
 use super::exit::Exit;
 use super::failure::Failure;
 use super::log_failure::{exit_by_code, hint_by_code};
@@ -14,6 +16,12 @@ pub(crate) fn hint_with_flags(hint: &str) -> &str {
         return "use a password with --user, a token with --token-file, or a certificate with --client-cert";
     }
     hint
+}
+
+/// Explains a failure to reach an address that has turned out to expect TLS.
+pub(crate) fn for_lack_of_tls(failure: Failure, address: &impl Display) -> Failure {
+    let message = format!("{address} expects TLS, but this client speaks plain text");
+    Failure { message, ..failure }.hint("name the CA of the server's certificate with --tls-ca")
 }
 
 impl From<&ClientError> for Failure {

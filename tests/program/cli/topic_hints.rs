@@ -140,6 +140,24 @@ fn the_ports_for_kafka_and_http_are_recognized() {
     assert_fails(place.run(&format!("topics list --retry-for 0s --server {http}")), 1, &said);
 }
 
+#[test]
+fn a_client_that_speaks_plain_text_to_a_port_with_tls_says_so() {
+    let place = Place::new();
+    for words in ["certs init", "certs server"] {
+        place.run(words).success();
+    }
+    let server = place.serve_with("--tls-cert certs/server.pem --tls-key certs/server-key.pem");
+    for (words, address) in [
+        ("read --retry-for 0s --server", server.grpc),
+        ("backup copy --retry-for 0s --server", server.grpc),
+        ("cluster status --retry-for 0s --server", server.grpc),
+        ("top --http", server.http),
+    ] {
+        let rejected = place.run_bare(&format!("{words} {address}"));
+        assert_fails(rejected, 1, &format!("{address} expects TLS"));
+    }
+}
+
 /// A token isn't sent to another machine without TLS, so the error shows the address although nothing is called.
 #[test]
 fn a_server_without_a_port_has_the_default_one() {

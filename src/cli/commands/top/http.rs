@@ -23,12 +23,12 @@ use tonic::codegen::http::uri::Authority;
 use super::logs::LogState;
 use super::sample::{Look, STARTING, Sample, ServerMetrics};
 use super::scrape::MetricValues;
-use crate::cli::reporting::client_failure::hint_with_flags;
+use crate::cli::reporting::client_failure::{for_lack_of_tls, hint_with_flags};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::blocking_client::runtime;
-use crate::client::{ClientConfig, ClientError, Token, authority, innermost};
+use crate::client::{ClientConfig, ClientError, Token, authority, expects_tls, innermost};
 use crate::log::{CatalogError, LogError, LogName};
 use crate::net;
 use crate::security::tls::{self, Alpn, TlsConnector};
@@ -328,9 +328,16 @@ impl Server {
         let host = self.authority.host();
         let port = self.authority.port_u16().unwrap_or_default();
         let first = net::connect(host, port, |address| self.get_at(address, path)).await;
-        let (new, response) = first.map_err(|failed| unreached(&failed.describe(host, port)))?;
-        *kept = Some(new);
-        Ok(response)
+        match first.map_err(|failed| unreached(&failed.describe(host, port))) {
+            Ok((new, response)) => {
+                *kept = Some(new);
+                Ok(response)
+            }
+            Err(failure) if self.tls.is_none() && expects_tls(&self.authority).await => {
+                Err(for_lack_of_tls(failure, &self.authority))
+            }
+            Err(failure) => Err(failure),
+        }
     }
 
     async fn get_at(
