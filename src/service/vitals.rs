@@ -123,6 +123,7 @@ impl Vitals {
             has_acl,
             has_key_url,
             has_registry: self.has_registry,
+            wants_vote: None,
             n_repaired_segments: scrub.repairs.n_repaired(),
             tls_cert_expiry_seconds: self.tls.as_ref().map(|tls| tls.not_after()),
             peer_tls_cert_expiry_seconds: self.peer_tls.get().map(|tls| tls.not_after()),

@@ -240,7 +240,7 @@ impl Backend for Frontend {
         let Frontend { state, member, .. } = self;
         let report = |node: peers::Member| {
             if node.id == member.id() {
-                return state.vitals.report(node.id);
+                return state.health(node.id);
             }
             state.peer_table.get(node.id)?.gossip?.0.health
         };

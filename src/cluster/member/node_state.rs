@@ -31,6 +31,7 @@ use crate::log::node::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
 use crate::service::vitals::Vitals;
 use crate::service::{Backend, DiskUse, KafkaAddresses, ServedBucket, ServiceError};
+use crate::wire::extended::ServerHealth;
 use crate::wire::peers::{self, NodeInfo};
 
 pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
@@ -281,7 +282,7 @@ impl NodeState {
             is_out_of_space: member.disk.is_out_of_space(),
             reports,
             problems: self.problems(member),
-            health: self.vitals.report(identity.node),
+            health: self.health(identity.node),
             is_stalled: member.consensus.is_stalled(),
             retention: self.retention.get().map(|limits| peers::Retention {
                 compress: Some(member.consensus.replica().compresses()),
@@ -289,6 +290,12 @@ impl NodeState {
             }),
             ..member.links.damage.add_to(info)
         }
+    }
+
+    /// What the status shows of this node besides its problems.
+    pub(crate) fn health(&self, node_id: u64) -> Option<ServerHealth> {
+        let report = self.vitals.report(node_id)?;
+        Some(ServerHealth { wants_vote: Some(self.config.wants_vote), ..report })
     }
 
     /// The problems that only this node can see. A read may have found damage in the WAL before the scrub has.

@@ -128,3 +128,19 @@ async fn a_node_without_the_logins_and_the_acl_of_another_gets_a_note() {
         Some(1)
     );
 }
+
+#[tokio::test]
+async fn a_learner_that_nothing_will_promote_gets_a_note() {
+    let mut servers = single_node(&[]).await;
+    let [seed, own] = [0, 1].map(|number| &servers.peers[number]);
+    servers.flags[1] =
+        vec!["--node-name=b".to_owned(), format!("--peer-addr={own}"), format!("--join={seed}")];
+    let servers = servers.start_first(2).await;
+    let note = "note: b is a learner, and nothing will promote it";
+    until(note, async || wait_until_well(&servers).await.contains(note).then_some(())).await;
+    let said = servers.run(1, "cluster status").await.expect("a status");
+    assert!(said.contains("`proglog cluster add b "), "{said}");
+
+    until("b votes", async || servers.run(0, "cluster add b").await.ok()).await;
+    assert!(!wait_until_well(&servers).await.contains("learner"));
+}

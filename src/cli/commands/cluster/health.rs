@@ -1,11 +1,11 @@
-//! What the nodes report about their scrubs, repairs, certificates and safeguards. A node before version 0.1.5 reports
-//! nothing.
+//! What the nodes report about their scrubs, repairs, certificates, safeguards and votes. A node before version 0.1.5
+//! reports nothing.
 
 use jiff::Timestamp;
 
 use crate::cli::reporting::topic_notes::describe_restore;
 use crate::service::vitals::KEY_URL_WITHOUT_ACL;
-use crate::service::{ClusterInfo, ServerInfo};
+use crate::service::{ClusterInfo, ServerInfo, ServerRole};
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::now_us;
 use crate::wire::extended::{GetHealthResponse, ServerHealth};
@@ -47,13 +47,40 @@ impl Reports {
         let expiries = cluster.servers.iter().flat_map(|server| self.notes_of_expiry(server));
         let safeguards = self.notes_of_safeguards(cluster);
         let open = cluster.servers.iter().filter_map(|server| self.note_of_missing_acl(server));
-        repairs.chain(expiries).chain(safeguards).chain(open).chain(restores).collect()
+        let learners = self.notes_of_learners(cluster);
+        repairs
+            .chain(expiries)
+            .chain(learners)
+            .chain(safeguards)
+            .chain(open)
+            .chain(restores)
+            .collect()
     }
 
     fn note_of_missing_acl(&self, server: &ServerInfo) -> Option<String> {
         let report = self.of(server)?;
         (report.has_key_url && !report.has_acl)
             .then(|| format!("{} {KEY_URL_WITHOUT_ACL}", server.name))
+    }
+
+    /// Names the learners that stay without a vote until somebody promotes them, as the nodes of a restored cluster do.
+    fn notes_of_learners(&self, cluster: &ClusterInfo) -> Vec<String> {
+        let note = |server: &ServerInfo| {
+            let name = &server.name;
+            let stays =
+                server.role == ServerRole::Learner && self.of(server)?.wants_vote == Some(false);
+            // A node that has lost its disk is listed twice, until it replaces the voter of its name.
+            let is_back =
+                cluster.servers.iter().any(|other| other.name == *name && other.id != server.id);
+            let command = if is_back { "replace" } else { "add" };
+            stays.then(|| {
+                format!(
+                    "{name} is a learner, and nothing will promote it: \
+                     to make it a voter, run `proglog cluster {command} {name}`"
+                )
+            })
+        };
+        cluster.servers.iter().filter_map(note).collect()
     }
 
     fn notes_of_expiry(&self, server: &ServerInfo) -> Vec<String> {
