@@ -5,6 +5,7 @@
 //! - `hanging_disk`: a standalone server whose reads never return
 //! - `links`: directories that share their files after `cp -al`
 //! - `logging`: a standard error that nobody reads
+//! - `logins`: a file that a reload has rejected, and keys from a URL without an ACL
 //! - `loss_table`: reads and truncations by offset and by time, beside each kind of loss
 //! - `lost_dirs`: a node without the directory of a log
 //! - `lost_segments`: a standalone log without its first or last segment
@@ -23,6 +24,7 @@ mod arenas;
 mod hanging_disk;
 mod links;
 mod logging;
+mod logins;
 mod loss_table;
 mod lost_dirs;
 mod lost_segments;
