@@ -314,3 +314,16 @@ tests:
             exp_annotations:
               summary: "a hasn't verified all of its records for two intervals of its scrub"
               description: "Its log names the logs that it can't check. If there are none, --scrub-interval is too short for its data."
+  - name: a rejected file raises an alert, unless it is mended at once
+    interval: 1m
+    input_series:
+      - {series: 'proglog_reload_failed{instance="a"}', values: '0 1x10'}
+      - {series: 'proglog_reload_failed{instance="b"}', values: '0x6 1 1 0'}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: ProglogReloadFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a has rejected a changed file of certificates, keys, users or ACL rules"
+              description: "The change isn't in force, and the server can't start with that file. Its log says what to mend."

@@ -175,6 +175,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't fetch the keys of its identity provider"
           description: "Its log says why. Correct that before you restart it, because a restart loses the keys that it has."
+      - alert: ProglogReloadFailed
+        expr: proglog_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has rejected a changed file of certificates, keys, users or ACL rules"
+          description: "The change isn't in force, and the server can't start with that file. Its log says what to mend."
       - alert: ProglogConnectionsRefused
         expr: increase(proglog_connections_refused_total[5m]) > 0
         labels: {severity: warning}
