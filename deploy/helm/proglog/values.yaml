@@ -69,7 +69,8 @@ auth:
   # A secret with the keys that verify tokens.
   tokenSecret: ""
   tokenKeys: [token.pub]
-  # The URL of an identity provider's keys (JWKS). It needs `settings.token-issuer` and `settings.token-audience`.
+  # The URL of an identity provider's keys (JWKS). It needs `settings.token-issuer`, and `settings.token-audience`
+  # if the tokens have an `aud`. Without `policySecret`, everybody who gets such a token may do everything.
   tokenKeysUrl: ""
   # A secret with `ca.crt`, if a private CA has signed the certificate of that provider.
   tokenKeysCaSecret: ""

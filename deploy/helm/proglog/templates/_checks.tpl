@@ -41,8 +41,8 @@ bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- if and .Values.auth.policySecret (not (include "proglog.authenticates" .)) -}}
 {{- fail "auth.policySecret alone lets nobody in, because no client can authenticate: set auth.usersSecret, auth.tokenSecret, auth.tokenKeysUrl or tls.clientCertificates" -}}
 {{- end -}}
-{{- if and .Values.auth.tokenKeysUrl (not (and (index .Values.settings "token-issuer") (index .Values.settings "token-audience"))) -}}
-{{- fail "auth.tokenKeysUrl needs settings.token-issuer and settings.token-audience, because a provider signs the tokens for other services with the same keys" -}}
+{{- if and .Values.auth.tokenKeysUrl (not (and (index .Values.settings "token-issuer") (or (index .Values.settings "token-audience") .Values.auth.policySecret))) -}}
+{{- fail "auth.tokenKeysUrl needs settings.token-issuer, and settings.token-audience or auth.policySecret, because a provider signs the tokens for other services with the same keys" -}}
 {{- end -}}
 {{- if and .Values.auth.tokenKeysCaSecret (not .Values.auth.tokenKeysUrl) -}}
 {{- fail "auth.tokenKeysCaSecret needs auth.tokenKeysUrl" -}}
