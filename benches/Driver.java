@@ -4,8 +4,11 @@
 // number. Any failure ends the program.
 
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -48,6 +51,7 @@ public record Driver(String address, String topic) {
             var driver = new Driver(words[1], words[2]);
             System.out.println(switch (words[0]) {
                 case "produce" -> driver.produce(number(words[3]), number(words[4]), number(words[5]));
+                case "send" -> driver.send(words[3], Path.of(line.split(" ", 5)[4]));
                 case "consume" -> driver.consume(number(words[3]));
                 case "latency" -> driver.latency(number(words[3]), number(words[4]));
                 case "stall" -> driver.stall(words[3], number(words[4]), number(words[5]));
@@ -65,6 +69,18 @@ public record Driver(String address, String topic) {
             for (int index = 0; index < nRecords; index++) {
                 producer.send(new ProducerRecord<>(topic, value(index, nBytes)), Driver::check);
             }
+            producer.flush();
+            return secondsSince(began);
+        }
+    }
+
+    /** Sends each line of a file as a record, in batches with this codec. Returns the seconds that it takes. */
+    double send(String codec, Path file) throws IOException {
+        Map<String, Object> settings = Map.of("bootstrap.servers", address, "compression.type", codec);
+        try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
+                var lines = Files.lines(file)) {
+            long began = System.nanoTime();
+            lines.forEach(line -> producer.send(new ProducerRecord<>(topic, line.getBytes()), Driver::check));
             producer.flush();
             return secondsSince(began);
         }

@@ -32,6 +32,10 @@ class Driver:
     def produce(self, brokers: Brokers, topic: str, records: Records) -> float:
         return self.seconds("produce", brokers, topic, records.n_records, records.n_bytes, self.batch_bytes)
 
+    def send(self, brokers: Brokers, topic: str, records: Records) -> None:
+        """Produces the records of their file, with their codec."""
+        self.seconds("send", brokers, topic, records.codec, records.file().resolve())
+
 
 @contextmanager
 def start_driver(installation: Path, batch_bytes: int) -> Iterator[Driver]:
@@ -61,6 +65,23 @@ def produce_and_consume_warm(driver: Driver, brokers: Brokers, n_partitions: int
         "consumed": n_records / consuming / 1000,
         "consume_cpu": (cpu[2] - cpu[1]) / (N_READS * n_records) * 1e6,
         "memory": brokers.resident_bytes() / 2**20,
+    }
+
+
+def consume_history(driver: Driver, brokers: Brokers, n_partitions: int, records: Records) -> Figures:
+    """Reads compressed records once the packer has finished with them. The units are as above."""
+    topic = brokers.create_topic(n_partitions)
+    n_records = records.n_records
+    driver.send(brokers, topic, records)
+    check_count(brokers.n_records(topic, n_partitions), n_records, topic)
+    brokers.wait_for_packer()
+    prepare(brokers)
+    cpu = brokers.cpu_seconds()
+    consuming = statistics.median(driver.seconds("consume", brokers, topic, n_records) for _ in range(N_READS))
+    return {
+        "consumed": n_records / consuming / 1000,
+        "consume_cpu": (brokers.cpu_seconds() - cpu) / (N_READS * n_records) * 1e6,
+        "disk": brokers.disk_bytes(topic) / n_records,
     }
 
 

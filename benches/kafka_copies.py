@@ -62,7 +62,10 @@ def consumer_cpu(brokers: Brokers, topic: str, n_records: int) -> float:
 def copy_compressed(driver: Driver, brokers: Brokers, n_partitions: int, records: Records) -> Figures:
     """How fast a new node gets a topic, in k/s, and what its copy costs. On Kafka, the topic gets a new replica."""
     topic = brokers.create_topic(n_partitions, n_replicas=1)
-    brokers.produce(topic, records.file(), *records.flags())
+    if records.codec == "lz4":
+        driver.send(brokers, topic, records)
+    else:
+        brokers.produce(topic, records.file(), *records.flags())
     check_count(brokers.n_records(topic, n_partitions), records.n_records, topic)
     brokers.wait_for_packer()
     if not isinstance(brokers, Proglog):

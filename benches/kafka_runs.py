@@ -60,10 +60,11 @@ class Records:
     n_bytes: int
     is_compressed: bool = False
     has_keys: bool = False
+    codec: str = "zstd"
 
     def flags(self) -> list[str]:
         """The flags of the kcat that produces them."""
-        return ["-zzstd"] * self.is_compressed + ["-K:"] * self.has_keys
+        return [f"-z{self.codec}"] * self.is_compressed + ["-K:"] * self.has_keys
 
     def file(self) -> Path:
         """Their file in the current directory, with a line for each. The first call writes it."""
