@@ -28,9 +28,9 @@ def documents() -> Iterator[bytes]:
         yield json.dumps({"version": version, "items": items}).encode()
 
 
-def produce(servers: str, topic: str, values: Iterable[bytes]) -> None:
-    """Sends the values to partition 0 with kcat, each with its own key, in zstd batches of the default size."""
+def produce(servers: str, topic: str, values: Iterable[bytes], codec: str = "zstd") -> None:
+    """Sends the values to partition 0 with kcat, each with its own key, in compressed batches of the default size."""
     lines = b"".join(b"%d:%b\n" % numbered for numbered in enumerate(values))
-    command = ["kcat", "-P", "-b", servers, "-t", topic, "-p0", "-K:", "-zzstd", "-Xenable.idempotence=true"]
+    command = ["kcat", "-P", "-b", servers, "-t", topic, "-p0", "-K:", f"-z{codec}", "-Xenable.idempotence=true"]
     # The producer waits until a batch is full.
     subprocess.run([*command, "-Xlinger.ms=1000", "-Xqueue.buffering.max.messages=1000000"], input=lines, check=True)
