@@ -12,6 +12,7 @@
 //! 1. [`Log::append`] lets the batches of concurrent callers share one write (`single/writing/group_commit.rs`). The
 //!    command `append` and the server gather their batches themselves, and call [`Log::append_with`].
 //! 2. `WriteGroup::add` (`single/writing/group.rs`) checks each batch, and starts a new segment if the last is full.
+//!    A batch that has no company takes `append_alone` in that file instead.
 //! 3. `Writer::stage` (`single/writing/writer.rs`) gives the record its offset, and encodes its frame into a buffer
 //!    (`base/format/frame/encode.rs`). `Writer::write_staged` (`single/writing/writer/write_path.rs`) does the rest.
 //! 4. `Store::append` writes the buffer, and `Store::sync` makes it durable if the log's `SyncPolicy` says so.

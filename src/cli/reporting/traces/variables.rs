@@ -234,7 +234,7 @@ impl Variables {
                 None
             }
             _ if NUMBERS.contains(&name) && value.parse::<usize>().is_ok() => None,
-            _ => Some(format!("{name} is `{value}`, which has no effect: see docs/traces.md")),
+            _ => Some(format!("{name} is `{value}`, which has no effect: see docs/monitoring.md")),
         }
     }
 
