@@ -3,6 +3,8 @@
 //! This file has the one switch between them. The target decides, except that a debug build for Linux takes the portable
 //! forms if `PROGLOG_PORTABLE` is 1, so that the same build can test both.
 
+#[cfg(feature = "directory")]
+pub(crate) mod file_limit;
 #[cfg(target_os = "linux")]
 mod libc_calls;
 #[cfg(target_os = "linux")]

@@ -177,7 +177,7 @@ pub(crate) fn unsafe_code(source: &Source) -> Vec<String> {
         "log/base/system/mmap.rs",
         "log/base/format/checksum/lanes.rs",
         "platform/libc_calls.rs",
-        "cli/system/file_limit.rs",
+        "platform/file_limit.rs",
         "main.rs",
     ];
     if UNSAFE.contains(&source.path.as_str()) {

@@ -17,6 +17,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::error::{KafkaError, KafkaErrorKind, bad_config};
+use crate::platform::file_limit::unraised_command;
 use crate::security::{Secret, Unverified};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -118,7 +119,7 @@ fn failed(what: &str) -> KafkaError {
 }
 
 async fn output_of(line: &str) -> io::Result<(Secret, ExitStatus)> {
-    let mut command = Command::new("/bin/sh");
+    let mut command = Command::from(unraised_command("/bin/sh".as_ref()));
     command.args(["-c", line]).process_group(0);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut shell = Shell(command.spawn()?);

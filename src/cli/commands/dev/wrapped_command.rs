@@ -6,7 +6,7 @@ use std::process::Child;
 
 use crate::cli::commands::serve::ReadyAddresses;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::file_limit::unraised_command;
+use crate::platform::file_limit::unraised_command;
 
 /// The variables that could lead a `proglog` in the command to a real directory, server, bucket or cluster, or to a
 /// real server's users or certificates.

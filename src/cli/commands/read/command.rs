@@ -6,7 +6,7 @@ use std::process::{Child, ExitStatus};
 
 use super::watchdog::Watchdog;
 use crate::cli::reporting::output::quoted;
-use crate::cli::system::file_limit::unraised_command;
+use crate::platform::file_limit::unraised_command;
 
 /// The capacity of a pipe. Nobody can tell whether a command has read that much, so its exit code alone counts.
 const BUFFER_BYTES: usize = 64 << 10;
