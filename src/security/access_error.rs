@@ -2,8 +2,6 @@
 
 use thiserror::Error;
 
-use super::acl::Action;
-
 /// Any valid object is shorter. An invalid one may be very long, and a response may repeat it for each partition.
 const MAX_OBJECT_BYTES: usize = 300;
 
@@ -23,23 +21,22 @@ pub(crate) enum CredentialKind {
 pub(crate) enum AccessError {
     #[error("not authenticated")]
     Unauthenticated(CredentialKind),
-    #[error("permission denied: this request needs the permission `{action}` on {object}")]
+    #[error("permission denied: this request needs {needed}")]
     Denied {
-        action: Action,
-        /// The object's name in backticks, or a description if the caller may not learn the name.
-        object: String,
+        /// What would allow the request, such as "the permission `consume` on `orders`".
+        needed: String,
     },
     /// Only stored rules or users could allow the request, and the node's copy of them may be out of date.
     #[error("this node can't confirm that its stored rules and users are current")]
     Untrusted,
 }
 
-impl AccessError {
-    pub(super) fn denied(action: Action, object: &str) -> AccessError {
-        let object = &object[..object.floor_char_boundary(MAX_OBJECT_BYTES)];
-        AccessError::Denied { action, object: format!("`{object}`") }
-    }
+/// The name of an object for a denial.
+pub(super) fn quoted(object: &str) -> String {
+    format!("`{}`", &object[..object.floor_char_boundary(MAX_OBJECT_BYTES)])
+}
 
+impl AccessError {
     pub(crate) const fn hint(&self) -> &'static str {
         match self {
             AccessError::Unauthenticated(sent) => sent.hint(),

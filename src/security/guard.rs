@@ -193,7 +193,7 @@ impl Guard {
         let attempt = Attempt { action: Some(action), ..Attempt::default() };
         let subject = self.require_known_for(credentials, attempt)?;
         self.authorize(&subject, action)
-            .map_err(|_| self.denied(&subject, &self.log_name, action))?;
+            .map_err(|_| self.denied(&subject, &self.log_name, action, None))?;
         Ok(subject)
     }
 
@@ -247,7 +247,8 @@ impl Guard {
     #[doc(hidden)]
     pub fn require_still(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
         self.require_unexpired(subject, action)?;
-        self.authorize(subject, action).map_err(|_| self.denied(subject, &self.log_name, action))
+        self.authorize(subject, action)
+            .map_err(|_| self.denied(subject, &self.log_name, action, None))
     }
 
     fn require_unexpired(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
@@ -308,12 +309,19 @@ impl Guard {
         if is_allowed { Ok(()) } else { Err(Denied) }
     }
 
-    /// Counts and logs a denial.
-    fn denied(&self, subject: &Subject, log: &str, action: Action) -> Refusal {
+    /// Counts and logs a denial. `operations` are those for which stored rules would have allowed the request.
+    fn denied(
+        &self,
+        subject: &Subject,
+        log: &str,
+        action: Action,
+        operations: Option<&str>,
+    ) -> Refusal {
         self.n_denied.fetch_add(1, Ordering::Relaxed);
         // Anyone can be anonymous, and must not be able to flood the log.
         if subject.name() != Some(ANONYMOUS) || self.warnings.admit(ANONYMOUS).is_some() {
-            tracing::warn!(%subject, %action, log = (log != self.log_name).then_some(log), "permission denied");
+            let log = (log != self.log_name).then_some(log);
+            tracing::warn!(%subject, %action, log, operations, "permission denied");
         }
         Denied.into()
     }

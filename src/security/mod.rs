@@ -26,6 +26,7 @@ mod guard;
 mod identity;
 mod login;
 mod need;
+mod operations;
 mod reload;
 mod secret;
 mod stored;

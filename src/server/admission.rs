@@ -6,17 +6,18 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::Response;
 use hyper::Request;
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
-use super::lease::{Lease, LeasedBody, RejectionTrailers};
+use super::lease::{Lease, LeasedBody, RECHECK_INTERVAL, RejectionTrailers};
 use crate::log::{CatalogError, LogError, LogName, LogSettings, SettingsChange};
 use crate::security::{
     ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Identity, Login,
-    LoginError, Resource, Session, Subject, Users, bearer_token,
+    LoginError, Resource, Session, Stored, Subject, Users, bearer_token,
 };
 use crate::service::{GroupAccess, Logs, ServiceError};
 
@@ -53,6 +54,8 @@ impl Access {
 #[derive(Clone, Debug)]
 pub(super) struct Certificate {
     pub(super) subject: Arc<str>,
+    /// The whole name, by RFC 2253.
+    pub(super) whole_name: Arc<str>,
     /// When the certificate expires, in Unix seconds.
     pub(super) expires_at_s: u64,
 }
@@ -74,7 +77,7 @@ impl Remote<'_> {
         Arc::new(Identity {
             subject,
             is_stored,
-            certificate_name: None,
+            certificate_name: self.certificate.map(|it| Arc::clone(&it.whole_name)),
             host: self.address.map(|address| address.ip()),
             lacked_trust: AtomicBool::new(false),
         })
@@ -313,6 +316,45 @@ impl Caller {
         self.may_on(Resource::Log(log), need)
     }
 
+    /// Like [`Caller::may`], for an extra that a response does without while the stored rules aren't trusted.
+    pub(super) fn surely_may(&self, log: &LogName, need: Need) -> bool {
+        self.may_by_file(log, need) || self.may_by_stored_rules(Resource::Log(log), need)
+    }
+
+    pub(super) fn may_by_file(&self, log: &LogName, need: Need) -> bool {
+        let Some((guard, identity)) = &self.identity else { return true };
+        guard.file_allows(identity, Resource::Log(log), need)
+    }
+
+    fn may_by_stored_rules(&self, resource: Resource<'_>, need: Need) -> bool {
+        let Some((guard, identity)) = &self.identity else { return false };
+        guard.stored_allows(identity, resource, need) == Some(true)
+    }
+
+    /// Whether a check has failed only because the stored rules aren't trusted. The response must then be replaced by
+    /// one that clients retry, because they give up after a denial, and believe a list that has gaps.
+    pub(super) fn lacked_trust(&self) -> bool {
+        self.identity.as_ref().is_some_and(|(_, identity)| identity.lacked_trust())
+    }
+
+    /// Whether the caller is a stored user who may have been deleted without this node's knowledge.
+    pub(super) fn is_untrusted_user(&self) -> bool {
+        let Some((guard, identity)) = &self.identity else { return false };
+        identity.is_stored && !matches!(guard.stored(), Stored::Trusted(_))
+    }
+
+    /// Checks that a response may be sent, which has taken this long. A read may have waited for records until after
+    /// its permission was revoked.
+    pub(super) fn confirm_response(&self, took: Duration) -> Result<(), AccessError> {
+        if self.lacked_trust() {
+            return Err(AccessError::Untrusted);
+        }
+        if self.need == Some(Need::Read) && took >= RECHECK_INTERVAL {
+            return self.require(&self.log, Need::Read);
+        }
+        Ok(())
+    }
+
     /// Whether the caller may know of a log.
     pub(super) fn may_see(&self, log: &LogName) -> bool {
         self.may(log, Need::SeeTopic)
@@ -358,6 +400,11 @@ impl Caller {
         self.require_on(Resource::Cluster, need)
     }
 
+    /// Like [`Caller::require_for_all`], but a denial is neither counted nor logged.
+    pub(super) fn may_for_all(&self, need: Need) -> bool {
+        self.may_on(Resource::Cluster, need)
+    }
+
     /// Checks a permission on a consumer group.
     pub(super) fn require_group(&self, group: &str, need: Need) -> Result<(), AccessError> {
         self.require_on(Resource::Group(group), need)
@@ -378,12 +425,27 @@ impl Caller {
         if force { self.require_group(group, Need::UseGroup) } else { Ok(()) }
     }
 
-    /// Checks the permission to delete a group's offset in a log, as part of deleting the group. The request hasn't
-    /// named that log, so the error does so only if the caller may know of it.
-    pub(super) fn require_log_of_group(&self, log: &LogName) -> Result<(), AccessError> {
+    /// Whether the caller may delete a group's offset in a log, as part of deleting the group. The policy file asks for
+    /// a permission on the log, but Kafka only for the one on the group.
+    pub(super) fn may_delete_with_group(&self, group: &str, log: &LogName) -> bool {
+        (!log.is_default() && self.may_by_stored_rules(Resource::Group(group), Need::DeleteGroup))
+            || self.may(log, Need::Read)
+    }
+
+    /// Like [`Caller::may_delete_with_group`], but a denial is counted and logged. The request hasn't named the log, so
+    /// the error does so only if the caller may know of it.
+    pub(super) fn require_log_of_group(
+        &self,
+        group: &str,
+        log: &LogName,
+    ) -> Result<(), AccessError> {
+        if self.may_delete_with_group(group, log) {
+            return Ok(());
+        }
         match self.require(log, Need::Read) {
-            Err(AccessError::Denied { action, .. }) if !self.may_see(log) => {
-                Err(AccessError::Denied { action, object: "all topics of the group".to_owned() })
+            Err(AccessError::Denied { .. }) if !self.may_see(log) => {
+                let needed = "the permission `consume` on all topics of the group".to_owned();
+                Err(AccessError::Denied { needed })
             }
             checked => checked,
         }
@@ -415,7 +477,7 @@ impl Caller {
 
     /// The names of the actions that the caller is allowed on a log.
     pub(super) fn permissions(&self, log: &LogName) -> Vec<String> {
-        let has = |needs: &[Need]| needs.iter().all(|need| self.may(log, *need));
+        let has = |needs: &[Need]| needs.iter().all(|need| self.surely_may(log, *need));
         let allowed = PERMISSIONS.into_iter().filter(|(_, needs)| has(needs));
         allowed.map(|(action, _)| action.to_string()).collect()
     }

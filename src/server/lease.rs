@@ -19,7 +19,7 @@ use crate::log::LogName;
 use crate::security::{AccessError, Guard, Identity, Need, Resource, Session};
 
 /// How often the permission for a stream is checked again.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A permission that has to be renewed while a request is in flight.
 pub(super) struct Lease {

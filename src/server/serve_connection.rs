@@ -192,6 +192,7 @@ async fn handshake(
         .ok()?;
     let certificate = subject.map(|subject| Certificate {
         subject: subject.as_str().into(),
+        whole_name: subject.whole_name().into(),
         expires_at_s: subject.expires_at_s(),
     });
     Some((stream, certificate))

@@ -1,9 +1,16 @@
-//! Decides whether a caller's need is met.
+//! Decides whether a caller's need is met: by the policy file, or else by the stored rules.
+//!
+//! Stored rules only add to the file. A stored deny rule beats only stored allow rules, because a server that loses
+//! or ignores what is stored would otherwise allow more than before.
+
+use std::sync::atomic::Ordering;
 
 use super::Guard;
-use crate::security::access_error::{AccessError, CredentialKind};
+use crate::security::access_error::{AccessError, CredentialKind, quoted};
 use crate::security::identity::Identity;
 use crate::security::need::{Need, Resource};
+use crate::security::operations::ways_to_meet;
+use crate::security::stored::Stored;
 
 impl Guard {
     /// Whether the policy file meets a need. A custom model may take long to decide, but holds up no other task.
@@ -17,9 +24,39 @@ impl Guard {
         need.actions().any(|action| list.allows(name, &object, action))
     }
 
-    /// Whether a need is met. A denial is neither counted nor logged.
+    /// Whether the stored rules meet a need. `None` if they might, but this node doesn't trust them.
+    pub(crate) fn stored_allows(
+        &self,
+        identity: &Identity,
+        on: Resource<'_>,
+        need: Need,
+    ) -> Option<bool> {
+        let ways = ways_to_meet(need, on);
+        match self.stored() {
+            Stored::Trusted(access) => {
+                Some(ways.iter().any(|operations| operations.are_allowed(&access, identity, on)))
+            }
+            Stored::Untrusted if !ways.is_empty() => None,
+            Stored::Untrusted | Stored::Off => Some(false),
+        }
+    }
+
+    /// Like [`Guard::stored_allows`], for both sources. A lack of trust is noted in the identity.
+    fn decide(&self, identity: &Identity, on: Resource<'_>, need: Need) -> Option<bool> {
+        if self.file_allows(identity, on, need) {
+            return Some(true);
+        }
+        let is_allowed = self.stored_allows(identity, on, need);
+        if is_allowed.is_none() {
+            identity.lacked_trust.store(true, Ordering::Relaxed);
+        }
+        is_allowed
+    }
+
+    /// Whether a need is met. A denial is neither counted nor logged. Whoever sends the response has to look at
+    /// [`Identity::lacked_trust`].
     pub(crate) fn allows(&self, identity: &Identity, on: Resource<'_>, need: Need) -> bool {
-        self.file_allows(identity, on, need)
+        self.decide(identity, on, need) == Some(true)
     }
 
     /// Like [`Guard::allows`]. A denial is counted and logged.
@@ -29,12 +66,26 @@ impl Guard {
         on: Resource<'_>,
         need: Need,
     ) -> Result<(), AccessError> {
-        if self.allows(identity, on, need) {
+        if self.decide(identity, on, need).ok_or(AccessError::Untrusted)? {
             return Ok(());
         }
+
+        let action = need.action();
         let object = on.object(&self.log_name);
-        self.denied(&identity.subject, &object, need.action());
-        Err(AccessError::denied(need.action(), &object))
+        let quoted = quoted(&object);
+        let ways = if self.access_trust().is_some() { ways_to_meet(need, on) } else { &[] };
+        let ways = Vec::from_iter(ways.iter().map(|operations| operations.describe(&quoted)));
+        let operations = (!ways.is_empty()).then(|| ways.join(", or "));
+        self.denied(&identity.subject, &object, action, operations.as_deref());
+
+        let in_file = format!("the permission `{action}` on {quoted}");
+        let needed = match (operations, identity.is_stored) {
+            (None, false) => in_file,
+            (None, true) => format!("{in_file} in the policy file, which isn't for stored users"),
+            (Some(operations), false) => format!("{in_file}, or stored rules for {operations}"),
+            (Some(operations), true) => format!("stored rules for {operations}"),
+        };
+        Err(AccessError::Denied { needed })
     }
 
     /// Checks again, during a stream, that the caller's credentials are valid and its need is met.
@@ -49,3 +100,6 @@ impl Guard {
         self.require_allowed(identity, on, need)
     }
 }
+
+#[cfg(test)]
+mod tests;

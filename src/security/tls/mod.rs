@@ -37,6 +37,7 @@ mod subject;
 #[cfg(test)]
 mod tests;
 mod validity;
+mod whole_name;
 
 pub(crate) use ca_bundle::system_ca_bundle;
 pub use client::{ClientTls, ClientTlsOptions};

@@ -9,12 +9,14 @@ use x509_parser::parse_x509_certificate;
 use x509_parser::x509::AttributeTypeAndValue;
 
 use super::SubjectError;
+use super::whole_name::whole_name;
 
 /// The subject of a certificate, as ACLs name it: the exact text of the certificate, neither trimmed nor in another
 /// case. It is never empty, and has no control characters.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CertificateSubject {
     name: String,
+    whole_name: String,
     expires_at_s: u64,
 }
 
@@ -41,7 +43,8 @@ impl CertificateSubject {
             (Some(name), 0) => {
                 let not_after = certificate.validity().not_after.timestamp();
                 let expires_at_s = u64::try_from(not_after).unwrap_or(0);
-                text(name).map(|name| CertificateSubject { name, expires_at_s })
+                let whole_name = whole_name(certificate.subject());
+                text(name).map(|name| CertificateSubject { name, whole_name, expires_at_s })
             }
             (first, n_more) => {
                 let n_names = usize::from(first.is_some()) + n_more;
@@ -54,6 +57,11 @@ impl CertificateSubject {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.name
+    }
+
+    /// The whole name by RFC 2253, such as `CN=alice,O=Shop`.
+    pub(crate) fn whole_name(&self) -> &str {
+        &self.whole_name
     }
 
     /// Returns the last second in which the certificate is valid, in seconds since 1970.

@@ -6,6 +6,7 @@
 use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, Bytes, HttpBody};
@@ -114,7 +115,7 @@ impl Calls {
                 status = admitted.deadline.exceeded() => Err(status),
             };
             let mut response = match outcome {
-                Ok(Ok(Ok(response))) => admitted.guard(response.map(Body::new)),
+                Ok(Ok(Ok(response))) => admitted.guard(response.map(Body::new), call.age()),
                 Ok(Err(_)) => panicked(),
                 Err(exceeded) => exceeded.into_http(),
             };
@@ -245,7 +246,10 @@ impl Calls {
 
 impl Admitted {
     /// Subjects the body of a response to the call's memory, permission and deadline.
-    fn guard(self, mut response: Response) -> Response {
+    fn guard(self, mut response: Response, took: Duration) -> Response {
+        if let Some(Err(refusal)) = self.caller.as_ref().map(|it| it.confirm_response(took)) {
+            response = access::status(&refusal).into_http();
+        }
         if let Some(memory) = self.response_memory {
             response = response.map(|body| memory.attach_to(body));
         }

@@ -85,7 +85,7 @@ pub(super) async fn delete(
     let logs = set(logs)?;
     let found = logs.logs_of_group(&group).await.map_err(|error| status(&error))?;
     for (log, _) in &found {
-        caller.require_log_of_group(log).map_err(|refusal| access::status(&refusal))?;
+        caller.require_log_of_group(&group, log).map_err(|refusal| access::status(&refusal))?;
     }
     let cursors = found.iter().map(|(log, _)| (log, &*group)).collect();
     require_for_holds(logs, &caller, cursors).await?;

@@ -76,7 +76,14 @@ impl Router {
         let responding = AssertUnwindSafe(responding).catch_unwind().instrument(span.clone());
 
         responding.map(move |outcome| {
-            let response = outcome.unwrap_or_else(panicked);
+            let mut response = outcome.unwrap_or_else(panicked);
+            // The caller of a change that may have been made has to learn its outcome.
+            if let Some(caller) = &caller
+                && (method.is_safe() || response.status().is_client_error())
+                && let Err(refusal) = caller.confirm_response(started.elapsed())
+            {
+                response = Problem::from(refusal).into_response();
+            }
             let mut response = response_memory::count(&self.app.response_budget, &method, response);
             if is_for_registry {
                 registry::convert_problem(&mut response);

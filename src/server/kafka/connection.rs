@@ -478,6 +478,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             () = sleep_until(self.login.deadline), if may_wait && self.broker.admission.is_guarded() => Err(End::Quiet),
             () = self.login.revoked(), if may_wait => Err(End::Quiet),
         }?;
+        if call.caller.lacked_trust() {
+            return Err(unavailable(self.broker, &self.header));
+        }
 
         if let Some((transactional_id, group)) = announced
             && out.main_error == code::NONE
@@ -521,6 +524,9 @@ fn call<'a>(
 ) -> Result<Call<'a>, End> {
     let caller = login.caller.as_ref().ok_or_else(no_login)?;
     let set = broker.logs.set().map_err(|_| unavailable(broker, header))?;
+    if caller.is_untrusted_user() {
+        return Err(unavailable(broker, header));
+    }
     Ok(Call {
         broker,
         set,

@@ -22,7 +22,7 @@ pub(super) fn decoder(context: &Context, query: &Query) -> Result<Option<Decoder
     Ok(Some(Decoder {
         schemas: Arc::clone(&context.app.schemas),
         log: context.name().clone(),
-        may_consume: Arc::new(move |log| caller.may(log, Need::Read)),
+        may_consume: Arc::new(move |log| caller.surely_may(log, Need::Read)),
         style,
         embedding,
     }))

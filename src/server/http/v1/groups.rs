@@ -170,7 +170,7 @@ pub(super) async fn delete_group(
     }
     let logs = context.app.logs.set()?;
     let found = logs.logs_of_group(&name).await?;
-    found.iter().try_for_each(|(log, _)| context.caller.require_log_of_group(log))?;
+    found.iter().try_for_each(|(log, _)| context.caller.require_log_of_group(&name, log))?;
     let cursors = found.iter().map(|(log, _)| (log, &*name)).collect();
     require_for_holds(&context, cursors).await?;
     let event = Event::group_deleted(&name);

@@ -184,9 +184,11 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Fai
     // The cached catalog may be newer, because this group may have committed while the request deleted other groups.
     let catalog = call.set.backend.cached_catalog().unwrap_or(confirmed);
     check_none_pending(&catalog, group)?;
-    let (allowed, others): (Vec<_>, Vec<_>) = catalog
-        .logs_with_cursor(group)
-        .partition(|log| call.caller.may(&log.name, Need::InFile(Action::Consume)));
+    let (allowed, others): (Vec<_>, Vec<_>) = catalog.logs_with_cursor(group).partition(|log| {
+        call.caller.may(&log.name, Need::InFile(Action::Consume))
+            || (catalog.is_group_offset(&log.name, group)
+                && call.caller.may_delete_with_group(group, &log.name))
+    });
     let mut needed =
         others.iter().filter(|log| allowed.is_empty() || catalog.is_group_offset(&log.name, group));
     if needed.any(|log| call.caller.require(&log.name, Need::InFile(Action::Consume)).is_err()) {

@@ -162,15 +162,23 @@ async fn find_or_create(
         _ if !call.broker.topics.auto_create => {
             Err(unknown.because("it isn't created, because of --no-kafka-auto-create"))
         }
-        _ if !call.caller.may(&topic, Need::CreateByProducing) => Err(unknown
-            .because("the topic doesn't exist, and creating it needs the permission `produce`")),
-        // `LEADER_NOT_AVAILABLE` makes the client ask again, and by then another client may have created the topic.
-        _ => create(call, topic).await.map_err(|failure| match failure.code {
-            code::POLICY_VIOLATION => failure,
-            code::INVALID_TOPIC_EXCEPTION => Failure { code: unknown, ..failure },
-            code::TOPIC_ALREADY_EXISTS => code::LEADER_NOT_AVAILABLE.unlogged(),
-            _ => Failure { code: code::LEADER_NOT_AVAILABLE, ..failure },
-        }),
+        _ if call.caller.may_by_file(&topic, Need::SeeTopic)
+            && !call.caller.may(&topic, Need::CreateByProducing) =>
+        {
+            Err(unknown
+                .because("the topic doesn't exist, and creating it needs the permission `produce`"))
+        }
+        _ => {
+            // As in Kafka, a caller that sees the topic through stored rules is denied its creation.
+            let topic = call.topic(name, Need::CreateByProducing)?;
+            // `LEADER_NOT_AVAILABLE` makes the client ask again, and by then another client may have created the topic.
+            create(call, topic).await.map_err(|failure| match failure.code {
+                code::POLICY_VIOLATION => failure,
+                code::INVALID_TOPIC_EXCEPTION => Failure { code: unknown, ..failure },
+                code::TOPIC_ALREADY_EXISTS => code::LEADER_NOT_AVAILABLE.unlogged(),
+                _ => Failure { code: code::LEADER_NOT_AVAILABLE, ..failure },
+            })
+        }
     }
 }
 

@@ -29,6 +29,8 @@ const OF_TOPIC: [(Need, i32); 8] = [
 ];
 const OF_GROUP: [(Need, i32); 3] =
     [(Need::UseGroup, READ), (Need::DeleteGroup, DELETE), (Need::SeeGroup, DESCRIBE)];
+const OF_CLUSTER: [(Need, i32); 3] =
+    [(Need::CreateTopic, CREATE), (Need::ChangeAccess, ALTER), (Need::ListAccess, DESCRIBE)];
 
 fn bits(operations: &[(Need, i32)], is_met: impl Fn(Need) -> bool) -> i32 {
     operations.iter().filter(|(need, _)| is_met(*need)).map(|(_, bit)| bit).sum()
@@ -46,8 +48,12 @@ pub(super) fn of_group(call: &Call<'_>, group: &str, is_wanted: bool) -> i32 {
     bits(&OF_GROUP, |need| call.caller.may_in_group(group, need))
 }
 
-/// An ACL has no rules for the cluster, so with one, only what everybody may do is listed.
+/// A policy file has no rules for the cluster, so with that alone, only what everybody may do is listed.
 pub(super) fn of_cluster(call: &Call<'_>) -> i32 {
+    if call.broker.admission.has_stored_access() {
+        let needed = bits(&OF_CLUSTER, |need| call.caller.may_for_all(need));
+        return needed | DESCRIBE_CONFIGS | IDEMPOTENT_WRITE;
+    }
     let of_everybody = DESCRIBE | DESCRIBE_CONFIGS | IDEMPOTENT_WRITE;
     if call.broker.admission.has_acl() {
         return of_everybody;

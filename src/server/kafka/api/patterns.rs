@@ -24,7 +24,12 @@ pub(super) async fn matching_topics(call: &Call<'_>, pattern: &str) -> Result<To
         let regex = compile(&pattern)?;
         let matching = topics(&catalog).filter(|name| regex.is_match(name.as_str().as_bytes()));
         let allowed = matching.filter(|name| caller.may(name, Need::Subscribe));
-        Ok(allowed.map(ToString::to_string).collect())
+        let names: TopicNames = allowed.map(ToString::to_string).collect();
+        // The member must not lose the topics that only stored rules allow.
+        if caller.lacked_trust() {
+            return Err(Failure::from(code::COORDINATOR_NOT_AVAILABLE));
+        }
+        Ok(names)
     };
     spawn_blocking(search).await.map_err(|_| code::COORDINATOR_NOT_AVAILABLE)?
 }

@@ -58,19 +58,31 @@ async fn start(
     lock.init(request.timeout_ms, named).await.map_err(of_transaction)
 }
 
-/// Checks the permission and the epoch of a producer, and locks its id.
+/// Checks the epoch of a producer, and locks its id. As in Kafka, its permissions are checked before that.
 async fn lock(
     call: &Call<'_>,
     api: ApiKey,
     claim: &ProducerClaim,
 ) -> Result<(IdLock, ProducerEpoch), Failure> {
-    call.check_transactional_id(&claim.id, Need::UseTransaction)?;
     let producer = producer_epoch(claim.producer_id, claim.epoch);
     let sender = match api {
         ApiKey::AddPartitionsToTxn | ApiKey::EndTxn => Sender::MaybeTimedOut(producer),
         _ => Sender::Running(producer),
     };
     Ok((fencing::lock(call, api, &claim.id, sender, of_transaction).await?, producer))
+}
+
+/// Whether each partition's topic is denied. Kafka reports that even if it rejects the producer, too.
+fn denials<T>(call: &Call<'_>, topics: &Topics<T>, need: Need) -> Vec<Result<(), Failure>> {
+    let mut results = Vec::new();
+    for (name, partitions) in topics {
+        let result = match call.topic(name, need) {
+            Err(denied) if denied.code == code::TOPIC_AUTHORIZATION_FAILED => Err(denied),
+            _ => Ok(()),
+        };
+        results.extend(partitions.iter().map(|_| result.clone()));
+    }
+    results
 }
 
 fn in_version<T>(result: Result<T, Failure>, has_producer_fenced: bool) -> Result<T, Failure> {
@@ -99,7 +111,10 @@ pub(super) async fn add_partitions(
 ) {
     let mut checked = Vec::new();
     let added = async {
-        let (lock, producer) = lock(call, ApiKey::AddPartitionsToTxn, claim).await?;
+        call.check_transactional_id(&claim.id, Need::UseTransaction)?;
+        let locked = lock(call, ApiKey::AddPartitionsToTxn, claim).await;
+        let (lock, producer) =
+            locked.inspect_err(|_| checked = denials(call, topics, Need::Append))?;
         let catalog = lock.catalog();
         // After this code, clients abort and ask for a new epoch. A commit or its offsets must not get it, because
         // Kafka Streams would stop, whereas it replaces a producer that is fenced.
@@ -141,8 +156,9 @@ pub(super) async fn add_offsets(
     out: &mut Writer,
 ) {
     let added = async {
-        let (lock, producer) = lock(call, ApiKey::AddOffsetsToTxn, claim).await?;
+        call.check_transactional_id(&claim.id, Need::UseTransaction)?;
         call.check_group(group, Need::UseGroup)?;
+        let (lock, producer) = lock(call, ApiKey::AddOffsetsToTxn, claim).await?;
         lock.join(producer, Vec::new()).await.map_err(of_transaction)
     };
     let added = in_version(added.await, out.version >= FENCED_SINCE);
@@ -160,8 +176,11 @@ pub(super) async fn commit_offsets(
     let Membership { group, generation, .. } = membership;
     let mut checked = Vec::new();
     let committed = async {
-        let (lock, producer) = lock(call, ApiKey::TxnOffsetCommit, claim).await?;
+        call.check_transactional_id(&claim.id, Need::UseTransaction)?;
         call.check_group(group, Need::UseGroup)?;
+        let locked = lock(call, ApiKey::TxnOffsetCommit, claim).await;
+        let (lock, producer) =
+            locked.inspect_err(|_| checked = denials(call, topics, Need::Read))?;
         let coordinator = &call.broker.groups;
         let (held, _writing) = coordinator.begin_transactional_commit(membership, topics).await?;
         let cursors =
@@ -209,6 +228,7 @@ async fn pending_cursors(
 pub(super) async fn end(call: &Call<'_>, claim: &ProducerClaim, is_commit: bool, out: &mut Writer) {
     let outcome = if is_commit { TransactionOutcome::Commit } else { TransactionOutcome::Abort };
     let ended = async {
+        call.check_transactional_id(&claim.id, Need::UseTransaction)?;
         let (lock, producer) = lock(call, ApiKey::EndTxn, claim).await?;
         lock.end(producer, outcome).await.map_err(of_transaction)
     };
