@@ -35,6 +35,7 @@
 //! - `copied_batches`: backups, restores and snapshots keep compressed batches whole
 //! - `fast_codecs`: when packs and copies keep batches of lz4 and snappy whole
 //! - `uncompressed_batches`: the same for large batches without compression; their damage, and the size of their copies
+//! - `operations_needed`: the operations of stored rules that each request needs, in every interface
 //! - `sizes`: requests above the limit of the server, and records above that of their topic
 //! - `batches`: record batches with each codec, and damaged ones
 //!
@@ -63,6 +64,7 @@ mod layouts;
 mod leaders;
 mod logins;
 mod operations;
+mod operations_needed;
 mod patterns;
 pub(crate) mod producer_codecs;
 mod replicated_transactions;

@@ -19,12 +19,21 @@ pub(crate) trait Request: Encodable {
 }
 
 macro_rules! requests {
-    ($($api:ident: $request:ty => $response:ty,)*) => {$(
-        impl Request for $request {
+    ($($api:ident: $request:ty => $response:ty,)*) => {
+        $(impl Request for $request {
             const API: ApiKey = ApiKey::$api;
             type Response = $response;
+        })*
+
+        /// Decodes the response of any API, with its header, and prints it with `Debug`.
+        pub(crate) fn response_as_text(api: ApiKey, version: i16, mut frame: Bytes) -> String {
+            ResponseHeader::decode(&mut frame, api.response_header_version(version)).expect("a header");
+            match api {
+                $(ApiKey::$api => format!("{:?}", <$response>::decode(&mut frame, version).expect("a response")),)*
+                _ => panic!("{api:?} isn't offered"),
+            }
         }
-    )*};
+    };
 }
 
 requests! {
