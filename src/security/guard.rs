@@ -158,6 +158,18 @@ impl Guard {
         trust.current().map_or(Stored::Untrusted, Stored::Trusted)
     }
 
+    /// The stored users that can't log in, because the users file has their names.
+    pub(crate) fn hidden_users(&self) -> Vec<String> {
+        let (Some(users), Stored::Trusted(access)) = (&self.users, self.stored()) else {
+            return Vec::new();
+        };
+        access
+            .users()
+            .filter(|(name, _)| users.has(name))
+            .map(|(name, _)| name.to_owned())
+            .collect()
+    }
+
     pub(crate) const fn passwords(&self) -> Passwords<'_> {
         Passwords { users: self.users.as_ref(), has_token_keys: self.verifier.is_some() }
     }

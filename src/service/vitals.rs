@@ -26,7 +26,7 @@ pub(crate) use self::waits::{DiskWaits, RequestWait, Wait, Waits};
 use crate::locks::Mutex;
 use crate::log::{FileFault, LogName, UnsafeRemoval};
 use crate::security::tls::ServerTls;
-use crate::security::{Guard, ProviderKeys};
+use crate::security::{Guard, ProviderKeys, Stored};
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
 use crate::wire::extended::{DamagedFile, ServerHealth};
 
@@ -79,6 +79,17 @@ impl Vitals {
         self.guard.iter().flat_map(|guard| guard.rejections()).chain(of_tls).collect()
     }
 
+    /// The problem of stored users whose names the users file has, too.
+    fn hidden_users(&self) -> Option<String> {
+        let names = self.guard.as_ref()?.hidden_users().join(", ");
+        (!names.is_empty()).then(|| {
+            format!(
+                "its users file hides the stored users of the same names ({}): delete them from one of the two",
+                &names[..names.floor_char_boundary(MAX_REASON_BYTES)]
+            )
+        })
+    }
+
     /// The problems other than damage in logs, each with advice.
     pub(crate) fn problems(&self) -> Vec<String> {
         let faults = self.file_faults().into_iter().map(|fault| fault.message);
@@ -101,7 +112,7 @@ impl Vitals {
                  mend the file, or the next start fails"
             )
         });
-        [self.waits.problem(), certificate, removal]
+        [self.waits.problem(), certificate, removal, self.hidden_users()]
             .into_iter()
             .chain(of_providers)
             .flatten()
@@ -176,6 +187,10 @@ impl Vitals {
             is_peer_certificate_rejected: self.certificate_problem.lock().is_some(),
             has_failed_key_fetch: self.providers.iter().any(|it| it.problem().is_some()),
             has_rejected_file: !self.rejections().is_empty(),
+            distrusts_stored_access: self
+                .guard
+                .as_ref()
+                .is_some_and(|it| matches!(it.stored(), Stored::Untrusted)),
             has_failed_safety_check: UnsafeRemoval::first_reported().is_some(),
             scrub_interval: scrub.interval.unwrap_or_default(),
             scrub_completed: Duration::from_micros(scrub.progress().completed_us.unwrap_or(0)),

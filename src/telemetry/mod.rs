@@ -13,15 +13,15 @@ mod traces;
 pub use metrics::{ExpositionFormat, Metrics};
 
 // Internals of the program, which were released as public.
+pub(crate) use metrics::{
+    AccessStats, BucketRequests, BucketStats, ConnectionMetrics, CursorStats, DamageStats,
+    FetchMetrics, GroupStats, HealthStats, LogSetStats, NamedLogStats, PackFigures, RegistryStats,
+    TransactionEnd, TransactionStats, WriterStats,
+};
 #[doc(hidden)]
 pub use metrics::{
     Appends, Connection, DiskFigures, LagFigures, LogFigures, LogMetrics, MethodMetrics,
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
-};
-pub(crate) use metrics::{
-    BucketRequests, BucketStats, ConnectionMetrics, CursorStats, DamageStats, FetchMetrics,
-    GroupStats, HealthStats, LogSetStats, NamedLogStats, PackFigures, RegistryStats,
-    TransactionEnd, TransactionStats, WriterStats,
 };
 pub(crate) use traces::{HttpExport, retry_policy};
 #[doc(hidden)]

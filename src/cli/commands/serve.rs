@@ -216,6 +216,7 @@ async fn serve(
     let start = async {
         let opened = open.insert(opener.run().await?);
         tasks.start(opened.service(), args, &metrics, scrub)?;
+        use_stored_access(&logs.vitals, opened, context);
         opened.offer(&logs);
         addresses.publish(&context.dir, args.security.has_tls_or_logins());
         notifier.status(&addresses);
@@ -246,6 +247,14 @@ async fn serve(
     started?;
     served?;
     Ok(Exit::Done)
+}
+
+/// Lets the guard use the stored rules and users, if the server has `--stored-access`.
+fn use_stored_access(vitals: &Vitals, opened: &Opened, context: &Context) {
+    if let Some(trust) = vitals.guard.as_ref().and_then(|guard| guard.access_trust()) {
+        opened.service().connect_access(trust);
+        security_args::warn_if_world_readable(&context.dir);
+    }
 }
 
 /// The background work that has to end before the logs are closed.
@@ -345,7 +354,8 @@ impl Opening<'_> {
                 if let Some(tls) = &config.tls {
                     metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
                 }
-                let limits = NodeLimits::of(&limits, args.logs.wal_bytes);
+                let mut limits = NodeLimits::of(&limits, args.logs.wal_bytes);
+                limits.has_stored_access = args.security.stored_access;
                 let metrics = Arc::clone(metrics);
                 let kafka = kafka_args::addresses(&ports.kafka);
                 let opener = ClusterOpener {

@@ -14,6 +14,7 @@ use crate::cluster::member::request::Request;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::requests::bucket;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
+use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, ProducerEpoch, TopicChange,
@@ -115,6 +116,16 @@ impl Backend for Frontend {
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
         Box::pin(self.submit_change(Request::Change(change)))
+    }
+
+    fn commit_access(&self, change: AccessChange) -> Reply<'_, Vec<AccessOutcome>> {
+        Box::pin(async {
+            let n_entries = change.n_entries();
+            match self.route(Arc::new(Request::Access(change))).await? {
+                Outcome::Access(outcomes) if outcomes.len() == n_entries => Ok(outcomes),
+                other => Err(other.into_error()),
+            }
+        })
     }
 
     fn restore(&self, step: RestoreStep) -> Reply<'_, ()> {

@@ -62,6 +62,8 @@ pub struct NodeLimits {
     pub(crate) min_compressed_bytes: usize,
     /// If set, the cluster may write only what this release can read.
     pub(crate) compatible_with: Option<Release>,
+    /// Whether the node runs with `--stored-access`.
+    pub(crate) has_stored_access: bool,
 }
 
 /// A smaller round saves too few bytes to pay for handing it to another thread.
@@ -79,6 +81,7 @@ impl NodeLimits {
             dedup_bytes,
             min_compressed_bytes,
             compatible_with: config.compatible_with,
+            has_stored_access: false,
         }
     }
 }

@@ -3,11 +3,12 @@
 //! The decider starts from the applied state. If another leader's round is committed in between, the applier skips all
 //! of this decider's later rounds, so their decisions have no effect.
 //!
-//! - `changes`, `transactions`: the requests that change the catalog
+//! - `changes`, `transactions`, `access`: the requests that change the catalog
 //! - `removal`: truncation and eviction
 //! - `restore`: the steps of `topics restore`
 //! - `protocols`: what has to wait until all members are upgraded
 
+mod access;
 mod changes;
 mod protocols;
 mod removal;
@@ -171,6 +172,7 @@ impl Decider {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
             }
             Request::Topic(change) => self.change_topic(change).map(Outcome::Changed),
+            Request::Access(change) => self.change_access(change).map(Outcome::Access),
             Request::Restore(step) => self.restore(step).map(|()| Outcome::Changed(Vec::new())),
             Request::Evict { term, .. }
             | Request::AsLeader { term, .. }

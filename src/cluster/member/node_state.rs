@@ -284,6 +284,7 @@ impl NodeState {
             problems: self.problems(member),
             health: self.health(identity.node),
             is_stalled: member.consensus.is_stalled(),
+            has_stored_access: self.limits.has_stored_access,
             retention: self.retention.get().map(|limits| peers::Retention {
                 compress: Some(member.consensus.replica().compresses()),
                 ..*limits
@@ -303,6 +304,13 @@ impl NodeState {
         let mut problems = self.vitals.problems();
         let of_wal = member.consensus.replica().wal_fault().map(|fault| fault.message);
         problems.extend(of_wal.filter(|message| !problems.contains(message)));
+        let catalog = member.consensus.replica().catalog();
+        if !self.limits.has_stored_access && !catalog.access().is_empty() {
+            problems.push(
+                "it ignores the cluster's stored ACL rules and users: start it with --stored-access"
+                    .to_owned(),
+            );
+        }
         problems
     }
 

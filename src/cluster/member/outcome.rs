@@ -1,6 +1,7 @@
 //! The outcome of a request, and its encoding between the leader and the node that forwarded it.
 
 use crate::cluster::raft::ProposeError;
+use crate::log::access::AccessOutcome;
 use crate::log::{
     CatalogError, ConfigError, CursorStatus, LogError, Offset, ProducerEpoch, ProducerError,
     TransactionError,
@@ -17,6 +18,8 @@ pub(crate) enum Outcome {
     Changed(Vec<CursorStatus>),
     /// The change of a transaction is committed, and its id has this producer, unless it was removed.
     Producer(Option<ProducerEpoch>),
+    /// The change of rules or users is committed, with these outcomes of its entries.
+    Access(Vec<AccessOutcome>),
     /// The log has this lowest offset now.
     Trimmed(Offset),
     /// Any leader would reject it.
@@ -60,6 +63,9 @@ impl From<Outcome> for peers::ProposalResponse {
                 id: producer.map(|producer| producer.id),
                 epoch: producer.map_or(0, |producer| producer.epoch.into()),
             }),
+            Outcome::Access(outcomes) => Message::Access(peers::AccessOutcomes {
+                outcomes: outcomes.iter().map(|outcome| outcome.encode().into()).collect(),
+            }),
             Outcome::NotLeader => Message::NotLeader(Done {}),
             Outcome::Unknown | Outcome::Trimmed(_) => Message::Unknown(Done {}),
             Outcome::Rejected(ServiceError::OffsetMismatch { next, .. }) => {
@@ -87,6 +93,10 @@ pub(crate) fn from_response(
         Some(Message::Producer(peers::ProducerEpoch { id, epoch })) => {
             let epoch = epoch.try_into().unwrap_or(u16::MAX);
             Outcome::Producer(id.map(|id| ProducerEpoch { id, epoch }))
+        }
+        Some(Message::Access(peers::AccessOutcomes { outcomes })) => {
+            let outcomes: Option<_> = outcomes.iter().map(|it| AccessOutcome::decode(it)).collect();
+            outcomes.map_or(Outcome::Unknown, Outcome::Access)
         }
         Some(Message::NotLeader(Done {})) => Outcome::NotLeader,
         Some(Message::NextOffset(next)) => Outcome::Rejected(ServiceError::OffsetMismatch {
@@ -308,6 +318,7 @@ mod tests {
             Outcome::Changed(vec![CursorStatus { lag: 2, ..CursorStatus::default() }]),
             Outcome::Producer(Some(ProducerEpoch { id: 0, epoch: 3 })),
             Outcome::Producer(None),
+            Outcome::Access(vec![AccessOutcome::Deleted(Vec::new()), AccessOutcome::Changed]),
             Outcome::NotLeader,
             Outcome::Unknown,
             Outcome::Rejected(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 }),

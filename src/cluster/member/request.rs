@@ -4,6 +4,7 @@ use crate::cluster::peers::protocol::{
     COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
     WAL_PROTOCOL, protocol_of,
 };
+use crate::log::access::AccessChange;
 use crate::log::copies::restore::RestoreStep;
 use crate::log::producers::Claim;
 use crate::log::{
@@ -25,6 +26,9 @@ pub(crate) enum Request {
     Change(Change),
     Topic(TopicChange),
     Restore(RestoreStep),
+    /// A change of rules or users. It is sent only if the catalog has some or all members can store them, so it needs
+    /// no protocol. A leader with `--compatible-with` reports an older one, and still has to take a revocation.
+    Access(AccessChange),
     /// A change by a Kafka coordinator, which counts only in its term. It is never forwarded.
     AsLeader {
         term: u64,
@@ -141,6 +145,10 @@ impl Request {
                 peers::Proposal { topic: Some(from_topic(change)), ..peers::Proposal::default() }
             }
             Request::Restore(step) => from_restore(step),
+            Request::Access(change) => peers::Proposal {
+                access: Some(change.encode().into()),
+                ..peers::Proposal::default()
+            },
             Request::Transaction {
                 term: None,
                 id,
@@ -161,6 +169,9 @@ impl Request {
     pub(crate) fn of_message(message: peers::Proposal) -> Option<Request> {
         if let Some(change) = message.change {
             return to_change(change).map(Request::Change);
+        }
+        if let Some(change) = message.access {
+            return AccessChange::decode(&change).map(Request::Access);
         }
         if let Some(request) = message.begin_restore {
             return Some(Request::Restore(RestoreStep::Begin(request.parse().ok()?)));
@@ -278,6 +289,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::ForgetSwap(..)
         | Change::Use(_)
         | Change::SetBaselines(_)
+        | Change::Access(_)
         | Change::ForgetAborts(..) => return None,
     })
 }

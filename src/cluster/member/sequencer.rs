@@ -194,6 +194,8 @@ impl Sequencer {
             }
             // A topic may have thousands of logs, so it gets a round of its own.
             Request::Topic(_) | Request::Restore(_) => SHARED_BYTES,
+            // A filter may select all rules.
+            Request::Access(_) => SHARED_BYTES,
             Request::Change(Change::Group(_, GroupChange::Reset { offsets, .. })) => {
                 BARE_CURSOR_BYTES * offsets.len() as u64
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::access::{AccessChange, AccessEdit};
 use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
 use super::cursor::{Cursor, CursorUpdate, Expected};
@@ -84,6 +85,8 @@ pub(crate) enum Change {
     Use(StoredFeature),
     /// Replaces the baselines of all logs. Packs have counts from the first such change on.
     SetBaselines(Baselines),
+    /// Changes ACL rules or users. Its entries have outcomes of their own, so it never fails as a whole.
+    Access(AccessChange),
 }
 
 /// The new state of a group's cursor in a log; `None` deletes it.
@@ -148,6 +151,8 @@ pub(crate) enum Edit {
     ForgetSwap(LogName),
     Use(StoredFeature),
     SetBaselines(Baselines),
+    /// The results of one change of rules or users, which take effect together.
+    Access(Vec<AccessEdit>),
 }
 
 impl Edit {
@@ -173,6 +178,7 @@ impl Edit {
             | Edit::SetTransaction(..)
             | Edit::Use(_)
             | Edit::SetBaselines(_)
+            | Edit::Access(_)
             | Edit::SetBucket(_) => None,
         }
     }
@@ -228,6 +234,7 @@ impl Change {
             | Change::SetBucket(_)
             | Change::Use(_)
             | Change::SetBaselines(_)
+            | Change::Access(_)
             | Change::ForgetSwap(..)
             | Change::DeleteRecords(..)
             | Change::SetEviction(..) => Ok(()),

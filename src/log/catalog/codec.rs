@@ -10,6 +10,7 @@ use std::sync::Arc;
 use self::fields::text;
 pub(in crate::log) use self::fields::{read_name, repeated};
 use self::transactions::{read_states, write_states};
+use super::access;
 use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
 use super::cursor::Cursor;
@@ -58,6 +59,9 @@ const BUCKET_FIELD: u8 = 9;
 /// also says that there have been some.
 const BASELINES_FIELD: u8 = 13;
 
+/// The field with the ACL rules and users, which also says that there have been some. It follows the features' flags.
+const ACCESS_FIELD: u8 = 18;
+
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
 
@@ -97,6 +101,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         write_states(message, TRANSACTIONS_FIELD, catalog);
         write_bucket(message, BUCKET_FIELD, catalog);
         write_features(message, |flag| flag.catalog, BASELINES_FIELD, catalog);
+        write_access(message, ACCESS_FIELD, catalog);
     })
 }
 
@@ -173,6 +178,25 @@ fn read_staged(
     }
     logs.into_iter().for_each(|log| catalog.put_staged(log));
     Some(catalog).filter(has_distinct_ids).ok_or(MALFORMED)
+}
+
+pub(super) fn write_access(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
+    if catalog.features.contains(StoredFeature::Access) {
+        message.message(field, |message| access::codec::write_table(message, &catalog.access));
+    }
+}
+
+/// Adds the ACL rules and users in a field to the catalog.
+pub(super) fn read_access(
+    message: &mut MessageReader<'_>,
+    field: u8,
+    mut catalog: Catalog,
+) -> Result<Catalog, DecodeError> {
+    if let Some(access) = message.message(field, access::codec::read_table)? {
+        catalog.features.insert(StoredFeature::Access);
+        catalog.access = Arc::new(access);
+    }
+    Ok(catalog)
 }
 
 pub(super) fn write_bucket(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
@@ -326,7 +350,8 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
         let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
         let catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
-        read_features(message, |flag| flag.catalog, BASELINES_FIELD, catalog)
+        let catalog = read_features(message, |flag| flag.catalog, BASELINES_FIELD, catalog)?;
+        read_access(message, ACCESS_FIELD, catalog)
     })
 }
 

@@ -27,6 +27,8 @@ pub(crate) enum StoredFeature {
     Replacements,
     /// A log has a `swap_end`.
     SwapEnds,
+    /// ACL rules or users have been stored.
+    Access,
 }
 
 struct Row {
@@ -140,6 +142,13 @@ const TABLE: &[Row] = &[
         since: Release::V0_1_8,
         obstacle: "`topics restore --replace` has stored where the new partitions ended",
         flag: Some(Flag { catalog: 17, checkpoint: 20 }),
+        mark: None,
+    },
+    Row {
+        feature: StoredFeature::Access,
+        since: Release::V0_1_8,
+        obstacle: "ACL rules or users have been stored with --stored-access",
+        flag: None,
         mark: None,
     },
 ];

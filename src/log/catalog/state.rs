@@ -19,6 +19,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use self::marks::Marks;
 use self::transaction_table::TransactionTable;
+use super::access::StoredAccess;
 use super::baseline::Baselines;
 use super::bucket::BucketState;
 use super::change::Edit;
@@ -69,6 +70,8 @@ pub struct Catalog {
     /// The members of Kafka's consumer groups, as the server has encoded them.
     groups: RedBlackTreeMapSync<String, Arc<[u8]>>,
     transactions: TransactionTable,
+    /// The ACL rules and users. They have a size limit of their own, and no copy of the logs has them.
+    pub(super) access: Arc<StoredAccess>,
     /// See [`Catalog::forget_all_aborts`].
     discards_aborts: bool,
     /// An upper bound on the size of the encoded logs, groups and transactional ids, without the aborts that wait.
@@ -99,6 +102,7 @@ impl Catalog {
             deleted: deleted.into_iter().collect(),
             groups: RedBlackTreeMapSync::new_sync(),
             transactions: TransactionTable::default(),
+            access: Arc::default(),
             discards_aborts: false,
             n_bytes: 0,
         };
@@ -191,6 +195,11 @@ impl Catalog {
     /// The stored consumer groups, sorted by name.
     pub(crate) fn groups(&self) -> impl Iterator<Item = (&str, &[u8])> {
         self.groups.iter().map(|(name, state)| (&**name, &**state))
+    }
+
+    /// The stored ACL rules and users. The pointer stays the same until they change.
+    pub(crate) const fn access(&self) -> &Arc<StoredAccess> {
+        &self.access
     }
 
     pub(in crate::log) fn deleted(&self) -> impl Iterator<Item = LogId> {
@@ -351,6 +360,11 @@ impl Catalog {
             Edit::ForgetSwap(log) => self.forget_swap(&log),
             Edit::Use(feature) => self.features.insert(feature),
             Edit::SetBaselines(baselines) => self.baselines = Some(baselines),
+            Edit::Access(edits) => {
+                self.features.insert(StoredFeature::Access);
+                let access = Arc::make_mut(&mut self.access);
+                edits.into_iter().for_each(|edit| access.put(edit));
+            }
             Edit::SetBucket(state) => self.bucket = Some(state),
             Edit::SetEviction(log, eviction) => self.put_eviction(&log, eviction),
             Edit::DeleteRecords(log, before) => self.put_deleted_to(&log, before),

@@ -8,6 +8,7 @@ mod transaction_tests;
 
 use std::sync::Arc;
 
+use super::access;
 use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
 use super::change::Edit;
@@ -31,6 +32,8 @@ const PUBLISH_FIELD: u8 = 18;
 const UNSTAGE_FIELD: u8 = 21;
 const REPLACE_FIELD: u8 = 22;
 const FORGET_SWAP_FIELD: u8 = 23;
+
+const ACCESS_FIELD: u8 = 24;
 
 const CONTRADICTION: DecodeError = DecodeError::Damage("its items contradict each other");
 
@@ -59,6 +62,9 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
         Edit::ForgetSwap(_) => message.number(FORGET_SWAP_FIELD, 1),
+        Edit::Access(edits) => {
+            message.message(ACCESS_FIELD, |it| access::codec::write_edits(it, edits))
+        }
         Edit::Use(feature) => message.number(feature.mark().tail, 1),
         Edit::Stage(log) => message.message(STAGE_FIELD, |it| codec::write_log(it, log)),
         Edit::Publish(log) => message.message(PUBLISH_FIELD, |it| codec::write_log(it, log)),
@@ -100,6 +106,9 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     }
     if let Some(log) = message.message(PUBLISH_FIELD, codec::read_log)? {
         return Ok(Edit::Publish(Box::new(log)));
+    }
+    if let Some(edits) = message.message(ACCESS_FIELD, access::codec::read_edits)? {
+        return Ok(Edit::Access(edits));
     }
 
     let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::action::{Action, PolicyAction};
+use super::effect::Effect;
 use super::error::AccessListError;
 use super::model::{DEFAULT_MODEL, Model};
 use super::object::flaw_of;
@@ -28,6 +29,8 @@ pub struct AccessListConfig {
 pub(crate) struct AclLimits {
     /// Whether version 0.1.7, which has no action `describe`, has to accept the policy.
     pub(crate) forbids_describe: bool,
+    /// Whether stored rules add to the policy. They would override its deny rules.
+    pub(crate) forbids_deny: bool,
 }
 
 struct AclFiles {
@@ -130,6 +133,12 @@ impl FileSource for AclFiles {
             Model::parse(text.model.as_deref().unwrap_or(DEFAULT_MODEL)).map_err(|reason| {
                 AccessListError::Model { path: self.config.model_file.clone(), reason }
             })?;
+        if self.limits.forbids_deny && model.effect != Effect::AllowOverride {
+            let reason = "it has deny rules, which a stored rule could override: with --stored-access, `e` has to be \
+                          `some(where (p.eft == allow))`, and denials belong in the stored rules";
+            let path = self.config.model_file.clone();
+            return Err(AccessListError::Model { path, reason: reason.into() });
+        }
         let policy = Policy::parse(&text.policy, &self.config.policy_file, &model)?;
         if self.limits.forbids_describe
             && !model.may_interpret(PolicyAction::Describe.as_str())
@@ -252,9 +261,30 @@ mod tests {
         assert!(list.expect("a list").allows("monitor", "log", PolicyAction::Describe));
         let config =
             AccessListConfig { policy_file: dir.path().join("policy.csv"), model_file: None };
-        let limits = AclLimits { forbids_describe: true };
+        let limits = AclLimits { forbids_describe: true, ..AclLimits::default() };
         let said = AccessList::open_within(config, limits).expect_err("rejected").to_string();
         assert!(said.contains("policy.csv:2: ") && said.contains("--compatible-with"), "{said}");
+    }
+
+    #[test]
+    fn stored_rules_rule_out_a_model_with_deny_rules_also_at_a_reload() {
+        let (dir, _) = open("", Some(DEFAULT_MODEL));
+        let model_file = dir.path().join("model.conf");
+        let policy_file = dir.path().join("policy.csv");
+        let config = AccessListConfig { policy_file, model_file: Some(model_file.clone()) };
+        let limits = AclLimits { forbids_deny: true, ..AclLimits::default() };
+        let list = AccessList::open_within(config.clone(), limits).expect("a list");
+
+        let allow = "some(where (p.eft == allow))";
+        let both = format!("{allow} && !some(where (p.eft == deny))");
+        for effect in [both.as_str(), "priority(p.eft) || deny"] {
+            let model = DEFAULT_MODEL.replace("p = sub, obj, act", "p = sub, obj, act, eft");
+            fs::write(&model_file, model.replace(allow, effect)).expect("written");
+            AccessList::open(config.clone()).expect("the model is valid");
+            AccessList::open_within(config.clone(), limits).expect_err(effect);
+            let Reload::Refused(reason) = list.reload_if_changed() else { panic!("{effect}") };
+            assert!(reason.contains("--stored-access"), "{reason}");
+        }
     }
 
     #[test]

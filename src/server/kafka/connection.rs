@@ -400,7 +400,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             self.header.version,
             software,
             protocol,
-            self.broker.admission.has_acl(),
+            self.broker.admission.has_acl() && !self.broker.admission.has_stored_access(),
             out,
         );
     }

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use super::event::Event;
+use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::{GroupReset, LogName, Offset, ResetOptions};
 use crate::service::error::{ANSWER_LOST, ServiceError};
 
@@ -79,6 +80,22 @@ impl Actor {
         }
         let add_moves = |event: &mut Event, reset: &GroupReset| event.detail = Some(moves(reset));
         self.record_with(Some(Event::group_reset(group, topic)), reset, add_moves).await
+    }
+
+    /// Like [`Actor::record`], for a change of rules or users. Each one that has changed gets a line.
+    pub(crate) async fn record_access(
+        &self,
+        change: &AccessChange,
+        commit: impl Future<Output = Result<Vec<AccessOutcome>, ServiceError>>,
+    ) -> Result<Vec<AccessOutcome>, ServiceError> {
+        let mut pending = Pending { actor: self, event: Some(Event::access_requested(change)) };
+        let result = commit.await;
+        if !result.as_ref().is_err_and(may_have_changed) {
+            pending.event = None;
+        }
+        let outcomes = result?;
+        Event::of_access_change(change, &outcomes).iter().for_each(|event| self.log(event));
+        Ok(outcomes)
     }
 
     /// A change goes on if its request is dropped, as at a deadline or a disconnect, so that leaves a line, too.

@@ -1,10 +1,16 @@
 //! The changes that leave a trace, with the same words for every interface.
 
+use std::collections::BTreeSet;
+
+use crate::log::access::{AccessChange, AccessOutcome, AclRule, UserChange};
 use crate::log::{
     Catalog, CursorUpdate, LogName, LogSettings, SettingKey, SettingsChange, TopicAction,
     TopicChange,
 };
 use crate::text::settings::UNLIMITED;
+
+/// The line of a change whose outcome is unknown has at most this many of its entries.
+const MAX_LISTED_ENTRIES: usize = 100;
 
 /// The message and the fields of one line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -166,9 +172,59 @@ impl Event {
         Event { message, detail: Some(detail), ..Event::default() }
     }
 
+    /// The event for a whole change of rules or users, in case its outcome stays unknown.
+    pub(super) fn access_requested(change: &AccessChange) -> Event {
+        let (message, entries): (_, Vec<_>) = match change {
+            AccessChange::AddRules(rules) => {
+                ("ACL rules were added", rules.iter().map(AclRule::to_string).collect())
+            }
+            AccessChange::DeleteRules(filters) => {
+                ("ACL rules were deleted", filters.iter().map(|it| format!("{it:?}")).collect())
+            }
+            AccessChange::AlterUsers(users) => {
+                ("stored users were changed", users.iter().map(describe_user).collect())
+            }
+        };
+        let detail = Some(entries[..entries.len().min(MAX_LISTED_ENTRIES)].join("; "));
+        Event { message, detail, count: Some(entries.len() as u64), ..Event::default() }
+    }
+
+    /// An event for each rule or user that a change has changed.
+    pub(super) fn of_access_change(
+        change: &AccessChange,
+        outcomes: &[AccessOutcome],
+    ) -> Vec<Event> {
+        let event = |message, detail| Event { message, detail: Some(detail), ..Event::default() };
+        let mut events = Vec::new();
+        let mut deleted = BTreeSet::<&AclRule>::new();
+        for (at, outcome) in outcomes.iter().enumerate() {
+            match (change, outcome) {
+                (AccessChange::AddRules(rules), AccessOutcome::Changed) => {
+                    events.push(event("an ACL rule was added", rules[at].to_string()));
+                }
+                (AccessChange::AlterUsers(users), AccessOutcome::Changed) => {
+                    events.push(event("a stored user was changed", describe_user(&users[at])));
+                }
+                (_, AccessOutcome::Deleted(rules)) => deleted.extend(rules),
+                _ => {}
+            }
+        }
+        events
+            .extend(deleted.iter().map(|rule| event("an ACL rule was deleted", rule.to_string())));
+        events
+    }
+
     pub(crate) fn bucket_taken_over() -> Event {
         Event { message: "an operator took the bucket over", ..Event::default() }
     }
+}
+
+/// Names the user and the mechanisms, but nothing of a credential.
+fn describe_user(change: &UserChange) -> String {
+    let credentials = change.credentials.iter().map(|(mechanism, credential)| {
+        format!("{} {}", mechanism.name(), if credential.is_some() { "set" } else { "deleted" })
+    });
+    format!("{}: {}", change.name, Vec::from_iter(credentials).join(", "))
 }
 
 /// Returns `NAME=VALUE` for each setting that a change names.

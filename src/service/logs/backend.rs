@@ -10,6 +10,7 @@ use super::backlog::Backlogs;
 use super::broker_state::BrokerWatch;
 use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
+use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::handles::open_logs::LogFiles;
 use crate::log::{
@@ -73,6 +74,9 @@ pub(crate) trait Backend: Send + Sync {
 
     /// Applies a change of a topic durably, to all of its logs or to none.
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()>;
+
+    /// Applies a change of rules or users durably, and returns an outcome for each of its entries.
+    fn commit_access(&self, change: AccessChange) -> Reply<'_, Vec<AccessOutcome>>;
 
     /// Takes one step of a restore. A chunk may not be durable before its log is published.
     fn restore(&self, step: RestoreStep) -> Reply<'_, ()>;

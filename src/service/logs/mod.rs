@@ -11,6 +11,7 @@
 //! - `topics`, `restore`: the calls about all logs of a topic, and those that restore topics
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
 //! - `transactions`: the transaction coordinator, with its timeouts
+//! - `access`: changes of the stored ACL rules and users, and whether this server's copy of them is current
 //! - `rollback`: whether the previous release can still read the logs
 //! - `backend`, `local_copy`: what these need of a standalone server or of a node
 //! - `broker_state`: notifies when a node begins or ceases to lead
@@ -18,6 +19,7 @@
 //! - `schema_topic`, `schemas`: follow the topic `_schemas`, and decode records with its schemas
 //! - `registry`, `starting`: the logs while they are still being opened
 
+pub(super) mod access;
 pub(super) mod backend;
 pub(super) mod backlog;
 pub(super) mod broker_state;

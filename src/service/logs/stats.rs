@@ -8,7 +8,8 @@ use super::restore::staged_sizes;
 use super::transactions::coordinator::TransactionCoordinator;
 use crate::log::{Catalog, Cursor, GroupReader, LogEntry};
 use crate::telemetry::{
-    CursorStats, GroupStats, LogFigures, LogSetStats, Metrics, NamedLogStats, TransactionStats,
+    AccessStats, CursorStats, GroupStats, LogFigures, LogSetStats, Metrics, NamedLogStats,
+    TransactionStats,
 };
 use crate::text::time::now_us;
 
@@ -93,6 +94,11 @@ fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetSt
         producer_table_bytes,
         is_catalog_damaged: false,
         catalog_bytes: Some(catalog.usage_bytes()),
+        access: Some(AccessStats {
+            n_rules: catalog.access().n_rules(),
+            n_users: catalog.access().n_users(),
+            n_bytes: catalog.access().n_bytes(),
+        }),
         logs,
         cursors,
         groups: group_stats(table, &catalog),

@@ -16,6 +16,7 @@ pub(crate) struct HealthStats {
     pub(crate) is_peer_certificate_rejected: bool,
     pub(crate) has_failed_key_fetch: bool,
     pub(crate) has_rejected_file: bool,
+    pub(crate) distrusts_stored_access: bool,
     pub(crate) has_failed_safety_check: bool,
     pub(crate) scrub_interval: Duration,
     /// The time since 1970.
@@ -49,6 +50,12 @@ impl HealthStats {
                 "proglog_reload_failed",
                 "1 while a changed file of certificates, keys, users or ACL rules is rejected",
                 self.has_rejected_file.into(),
+            ),
+            (
+                "proglog_stored_access_untrusted",
+                "1 while a server with `--stored-access` can't confirm that its stored rules and users are current, \
+                 so that only its files count",
+                self.distrusts_stored_access.into(),
             ),
             (
                 "proglog_safety_check_failed",

@@ -22,6 +22,8 @@ pub(crate) struct LogSetStats {
     pub(crate) is_catalog_damaged: bool,
     /// The size of the catalog and its limit; `None` if it is damaged.
     pub(crate) catalog_bytes: Option<(u64, u64)>,
+    /// `None` if the catalog is damaged.
+    pub(crate) access: Option<AccessStats>,
     pub(crate) logs: Vec<NamedLogStats>,
     pub(crate) cursors: Vec<CursorStats>,
     pub(crate) groups: Vec<GroupStats>,
@@ -29,6 +31,25 @@ pub(crate) struct LogSetStats {
     pub(crate) restores: Vec<(String, u64)>,
     /// `None` if the catalog is damaged.
     pub(crate) transactions: Option<TransactionStats>,
+}
+
+/// The ACL rules and users in the catalog.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct AccessStats {
+    pub(crate) n_rules: usize,
+    pub(crate) n_users: usize,
+    pub(crate) n_bytes: usize,
+}
+
+impl AccessStats {
+    fn encode(self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "The stored ACL rules, of at most 10,000";
+        gauge(encoder, "proglog_stored_acl_rules", help, self.n_rules as f64)?;
+        let help = "The stored users, of at most 2,500";
+        gauge(encoder, "proglog_stored_users", help, self.n_users as f64)?;
+        let help = "The size of the stored ACL rules and users; additions fail beyond 2 MiB";
+        gauge(encoder, "proglog_stored_access_bytes", help, self.n_bytes as f64)
+    }
 }
 
 #[derive(Debug)]
@@ -240,6 +261,9 @@ fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Re
         gauge(encoder, "proglog_catalog_bytes", help, n_bytes as f64)?;
         let help = "The limit on the size of the catalog";
         gauge(encoder, "proglog_catalog_limit_bytes", help, max_bytes as f64)?;
+    }
+    if let Some(access) = set.access {
+        access.encode(encoder)?;
     }
     encode_restores(encoder, &set.restores)?;
     encode_transactions(encoder, set)?;

@@ -24,7 +24,7 @@ pub use exposition::ExpositionFormat;
 pub(crate) use health::{DamageStats, HealthStats};
 pub(crate) use log::PackFigures;
 pub use log::{Appends, LogMetrics};
-pub(crate) use log_set::{CursorStats, GroupStats, LogSetStats, NamedLogStats};
+pub(crate) use log_set::{AccessStats, CursorStats, GroupStats, LogSetStats, NamedLogStats};
 pub use raft::{LagFigures, PeerFigures, RaftFigures};
 pub use registry::Metrics;
 pub use requests::{Connection, MethodMetrics, Protocol, RequestMetrics};

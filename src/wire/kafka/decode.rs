@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::acls::{AclBinding, AclBindingFilter};
 use super::api_key::ApiKey;
 use super::reader::{Decoded, Malformed, Reader};
 use super::request::{
@@ -96,9 +97,9 @@ impl Request {
             },
             ApiKey::DeleteTopics => Other::DeleteTopics(BTreeSet::from_iter(deleted_topics(r)?)),
             ApiKey::DeleteRecords => Other::DeleteRecords(r.topics(|r| Ok((r.i32()?, r.i64()?)))?),
-            ApiKey::DescribeAcls => Other::DescribeAcls,
-            ApiKey::CreateAcls => Other::CreateAcls { n_rules: r.array(skip_acl)?.len() },
-            ApiKey::DeleteAcls => Other::DeleteAcls { n_filters: r.array(skip_acl)?.len() },
+            ApiKey::DescribeAcls => Other::DescribeAcls(Box::new(AclBindingFilter::decode(r)?)),
+            ApiKey::CreateAcls => Other::CreateAcls(r.array(AclBinding::decode)?),
+            ApiKey::DeleteAcls => Other::DeleteAcls(r.array(AclBindingFilter::decode)?),
             ApiKey::DescribeConfigs => Other::DescribeConfigs {
                 resources: config_resources(r, strings)?,
                 with_synonyms: r.since(1, Reader::bool)?,
@@ -187,13 +188,6 @@ fn list_offsets(r: &mut Reader) -> Decoded<Other> {
         Ok((index, r.i64()?))
     })?;
     Ok(Other::ListOffsets(ListOffsets { is_read_committed, topics }))
-}
-
-/// Skips a rule of an ACL, or a filter for rules, which has the same fields.
-fn skip_acl(r: &mut Reader) -> Decoded<()> {
-    let _resource = (r.i8()?, r.string()?, r.since(1, Reader::i8)?);
-    let _entry = (r.string()?, r.string()?, r.i8()?, r.i8()?);
-    Ok(())
 }
 
 fn find_coordinator(r: &mut Reader) -> Decoded<Other> {

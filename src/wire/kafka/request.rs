@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
+use super::acls::{AclBinding, AclBindingFilter};
 use super::reader::Topics;
 use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter};
 use super::writer::Writer;
@@ -113,13 +114,9 @@ pub(crate) enum Other {
     DeleteTopics(BTreeSet<TopicRef>),
     /// Partitions, each with an offset.
     DeleteRecords(Topics<(i32, i64)>),
-    DescribeAcls,
-    CreateAcls {
-        n_rules: usize,
-    },
-    DeleteAcls {
-        n_filters: usize,
-    },
+    DescribeAcls(Box<AclBindingFilter>),
+    CreateAcls(Vec<AclBinding>),
+    DeleteAcls(Vec<AclBindingFilter>),
     DescribeConfigs {
         /// Each resource has the names of the settings to show. An empty list asks for all settings.
         resources: Vec<ConfigResource<String>>,

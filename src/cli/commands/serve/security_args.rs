@@ -1,16 +1,19 @@
 //! Flags for TLS, authentication and authorization, and the files that they name.
 
-use std::path::PathBuf;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
-use clap::builder::NonEmptyStringValueParser;
+use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
 
 use super::http_origin::parse_origin;
 use super::interface::Exposure;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::quoted;
 use crate::client::identity_provider::{as_url, keys_at};
 use crate::security::tls::{IdentityFiles, ServerTls, TlsFiles};
 use crate::security::{
@@ -70,6 +73,14 @@ pub(super) struct SecurityArgs {
     #[arg(long, env = "PROGLOG_ACL_MODEL_FILE", value_name = "FILE")]
     #[arg(help_heading = "Access control")]
     acl_model_file: Option<PathBuf>,
+
+    /// Let Kafka's tools manage further ACL rules and users, which the server stores; they only add to the files
+    ///
+    /// Give it to every node. Whoever has `admin` on `*` in the policy can then grant any right to anybody. Backups
+    /// and buckets have neither these rules nor these users.
+    #[arg(long, env = "PROGLOG_STORED_ACCESS", value_parser = BoolishValueParser::new())]
+    #[arg(help_heading = "Access control")]
+    pub(super) stored_access: bool,
 
     /// The name of the default log in the policy; no named log may have it
     #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
@@ -160,6 +171,14 @@ impl SecurityArgs {
                 has_url,
             ),
             ("--acl-model-file", model, "--acl-policy-file", policy),
+            // So the server stays closed, and open to its administrator, if what it has stored is lost or ignored.
+            ("--stored-access", self.stored_access, "--acl-policy-file", policy),
+            (
+                "--stored-access",
+                self.stored_access,
+                "--users-file, --token-key or --tls-client-ca",
+                self.knows_callers(),
+            ),
         ])
     }
 
@@ -184,6 +203,9 @@ impl SecurityArgs {
             log_name: self.log_name.clone(),
             has_client_ca: self.tls_client_ca.is_some(),
         });
+        if self.stored_access {
+            guard = guard.with_stored_access(Arc::default());
+        }
         if let Some(path) = &self.users_file {
             guard = guard.with_users(Users::open(path).map_err(|error| unusable("users", &error))?);
         }
@@ -246,8 +268,21 @@ impl SecurityArgs {
     fn access_list(&self, may_roll_back: bool) -> Result<Option<AccessList>, Failure> {
         let Some(policy_file) = self.acl_policy_file.clone() else { return Ok(None) };
         let config = AccessListConfig { policy_file, model_file: self.acl_model_file.clone() };
-        let limits = AclLimits { forbids_describe: may_roll_back };
+        let limits =
+            AclLimits { forbids_describe: may_roll_back, forbids_deny: self.stored_access };
         AccessList::open_within(config, limits).map(Some).map_err(|error| unusable("acl", &error))
+    }
+}
+
+/// Warns if every user of the machine can reach the files with the stored credentials.
+pub(super) fn warn_if_world_readable(dir: &Path) {
+    const OF_OTHERS: u32 = 0o005;
+    if fs::metadata(dir).is_ok_and(|metadata| metadata.mode() & OF_OTHERS != 0) {
+        tracing::warn!(
+            "other users of this machine can read the data directory, and guess the passwords of stored users \
+             from it: run `chmod o-rwx {}`",
+            quoted(dir.as_os_str())
+        );
     }
 }
 
@@ -294,6 +329,8 @@ mod tests {
             ("--token-key k --token-key-ca a", "a URL in --token-key"),
             ("--token-key k --token-subject-claim a", "a URL in --token-key"),
             ("--acl-model-file a", "--acl-policy-file"),
+            ("--stored-access --users-file u", "--acl-policy-file"),
+            ("--stored-access --acl-policy-file p", "--users-file, --token-key or --tls-client-ca"),
         ] {
             let security = parse(words);
             assert!(!security.is_protected(), "{words}");

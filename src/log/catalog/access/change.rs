@@ -148,7 +148,7 @@ impl StoredAccess {
 
     /// As on Kafka, all filters select from the rules before the change.
     fn delete_rules(&self, filters: &[AclFilter]) -> Result<Evaluation, String> {
-        let mut deleted = BTreeSet::new();
+        let mut deleted = BTreeSet::<&AclRule>::new();
         let mut outcomes = Vec::new();
         let mut n_bytes = 0;
         for filter in filters {

@@ -116,6 +116,10 @@ impl StoredAccess {
         self.users.size()
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rules.is_empty() && self.users.is_empty()
+    }
+
     /// The size that counts towards the limit.
     pub(crate) const fn n_bytes(&self) -> usize {
         self.n_bytes

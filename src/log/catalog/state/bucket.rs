@@ -49,7 +49,7 @@ impl Catalog {
     }
 
     /// The catalog of a backup: the logs with their settings, cursors, numbers and baselines, and the transactional
-    /// ids.
+    /// ids. It has no ACL rules and no users, so a restore can't bring back a revoked right or reveal a credential.
     pub(crate) fn for_backup(&self) -> Catalog {
         let as_copied = |log: &LogEntry| {
             let mut log = log.clone();

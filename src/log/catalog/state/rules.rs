@@ -6,6 +6,7 @@ use super::{
     BYTES_PER_LOG, Catalog, MAX_BYTES, MAX_BYTES_FOR_NEW_NAMES, bucket, cursor_bytes, group_bytes,
 };
 use crate::log::base::types::{CatalogError, LogId, LogName};
+use crate::log::catalog::access::AccessChange;
 use crate::log::catalog::change::{Change, Edit};
 use crate::log::catalog::cursor::CursorUpdate;
 use crate::log::catalog::settings::LogSettings;
@@ -80,6 +81,7 @@ impl Catalog {
             }
             Change::Use(feature) => Edit::Use(*feature),
             Change::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
+            Change::Access(change) => return Ok(self.edits_of_access(change)),
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Change::SetEviction(name, id, eviction) => {
                 let log = self.find(name, Some(*id))?;
@@ -92,6 +94,12 @@ impl Catalog {
             }
         };
         Ok(vec![edit])
+    }
+
+    /// A change of ACL rules or users that changes nothing has no edit, so that nothing is written.
+    fn edits_of_access(&self, change: &AccessChange) -> Vec<Edit> {
+        let edits = self.access.evaluate(change).edits;
+        if edits.is_empty() { Vec::new() } else { vec![Edit::Access(edits)] }
     }
 
     /// Each change depends on those before it, so they are tried on a copy.

@@ -225,6 +225,7 @@ impl Replica {
             | Command::ForgetSwap
             | Command::Use(_)
             | Command::SetBaselines(_)
+            | Command::Access(_)
             | Command::SetTransaction(..) => {}
         }
         Ok(())

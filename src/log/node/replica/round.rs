@@ -11,6 +11,7 @@ use crate::log::base::format::message::{
 use crate::log::base::format::record::NewRecord;
 use crate::log::base::format::stored_batch::{StorableRecords, StoredBatch};
 use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
+use crate::log::catalog::access::{self, AccessEdit};
 use crate::log::catalog::codec::{self, repeated, transactions};
 use crate::log::catalog::{
     Baselines, BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogEntry,
@@ -62,6 +63,8 @@ pub(crate) enum Command<'a> {
     Use(StoredFeature),
     /// Replaces the baselines of all logs. It carries the default log's id.
     SetBaselines(Baselines),
+    /// Changes ACL rules or users. It carries the default log's id.
+    Access(Vec<AccessEdit>),
     /// Creates a staged log.
     Stage(Box<LogEntry>),
     /// Replaces a staged log's entry by this published one.
@@ -104,6 +107,7 @@ impl<'a> Round<'a> {
             Edit::SetBucket(state) => Command::SetBucket(state),
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
             Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
+            Edit::Access(edits) => Command::Access(edits),
             Edit::ForgetSwap(_) => Command::ForgetSwap,
             Edit::Use(feature) => Command::Use(feature),
             Edit::Stage(log) => Command::Stage(log),
@@ -171,6 +175,7 @@ impl<'a> Command<'a> {
             Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
             Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
+            Command::Access(edits) => Edit::Access(edits.clone()),
             Command::ForgetSwap => Edit::ForgetSwap(log.clone()),
             Command::Use(feature) => Edit::Use(*feature),
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
@@ -229,6 +234,9 @@ impl<'a> Command<'a> {
             }
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
             Command::ForgetSwap => message.number(24, 1),
+            Command::Access(edits) => {
+                message.message(25, |it| access::codec::write_edits(it, edits))
+            }
             Command::Use(feature) => message.number(feature.mark().command, 1),
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
             Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
@@ -281,6 +289,7 @@ impl<'a> Command<'a> {
             StoredFeature::read_mark(message, |mark| mark.command)?.map(Command::Use),
             message.message(23, codec::read_logs)?.map(Command::Replace),
             message.flag(24)?.then_some(Command::ForgetSwap),
+            message.message(25, access::codec::read_edits)?.map(Command::Access),
         ];
 
         let mut commands = fields.into_iter().flatten();

@@ -75,9 +75,9 @@ pub(in crate::server::kafka) async fn respond(
         }
         Other::DeleteTopics(topics) => topics::delete(call, topics, out).await,
         Other::DeleteRecords(topics) => delete_records::delete(call, topics, out).await,
-        Other::DescribeAcls => acls::describe(call, out),
-        Other::CreateAcls { n_rules } => acls::create(call, n_rules, out),
-        Other::DeleteAcls { n_filters } => acls::delete(call, n_filters, out),
+        Other::DescribeAcls(filter) => acls::describe(call, &filter, out).await,
+        Other::CreateAcls(rules) => acls::create(call, &rules, out).await,
+        Other::DeleteAcls(filters) => acls::delete(call, &filters, out).await,
         Other::DescribeConfigs { resources, with_synonyms } => {
             configs::describe(call, resources, with_synonyms, out).await
         }

@@ -18,6 +18,7 @@ mod patterns;
 pub(super) mod produce;
 mod reassignments;
 mod replicas;
+mod stored_access;
 mod stored_batches;
 mod topic_ids;
 mod topics;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::respond;
+use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogConfig, LogId, LogName, LogSettings, Offset,
@@ -82,6 +83,10 @@ impl Backend for Counting {
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
         self.backend.commit(change)
+    }
+
+    fn commit_access(&self, change: AccessChange) -> Reply<'_, Vec<AccessOutcome>> {
+        self.backend.commit_access(change)
     }
 
     fn restore(&self, step: RestoreStep) -> Reply<'_, ()> {

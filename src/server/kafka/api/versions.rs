@@ -12,11 +12,11 @@ pub(in crate::server::kafka) fn versions(
     version: i16,
     software: &Software,
     protocol: u32,
-    has_acl: bool,
+    has_only_policy_file: bool,
     out: &mut Writer,
 ) {
     out.error(if version == out.version { NONE } else { UNSUPPORTED_VERSION });
-    let apis = ApiKey::ALL.iter().filter(|api| !has_acl || !acls::APIS.contains(api));
+    let apis = ApiKey::ALL.iter().filter(|api| !has_only_policy_file || !acls::APIS.contains(api));
     let mut offered =
         Vec::from_iter(apis.filter_map(|api| Some((api.number(), api.versions_in(protocol)?))));
     // With `group.protocol=consumer`, librdkafka waits silently for a broker that lists this API, but fails when its

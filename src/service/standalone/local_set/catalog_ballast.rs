@@ -60,7 +60,8 @@ impl CatalogBallast {
         else {
             return;
         };
-        let n_bytes = (catalog.usage_bytes().0 + SPARE_BYTES).next_power_of_two();
+        let used_bytes = catalog.usage_bytes().0 + catalog.access().n_bytes() as u64;
+        let n_bytes = (used_bytes + SPARE_BYTES).next_power_of_two();
         if n_bytes > self.n_bytes {
             *self = CatalogBallast { n_bytes, ..CatalogBallast::of(Arc::clone(&self.file)) };
         }

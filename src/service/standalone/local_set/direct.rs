@@ -7,9 +7,10 @@ mod transactions;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{RwLock, Semaphore};
+use tokio::sync::{Mutex, RwLock, Semaphore};
 
 use super::slots::Slots;
+use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
@@ -35,13 +36,22 @@ pub(super) struct Direct {
     /// Held from the change of a log's entry until its slot and its directory agree. Creations of single logs share
     /// it, and so share writes of the catalog.
     altering: Arc<RwLock<()>>,
+    /// Held from the evaluation of a change of rules or users until its commit, so that its outcomes are the real ones.
+    changing_access: Arc<Mutex<()>>,
     coordinator: Arc<TransactionCoordinator>,
 }
 
 impl Direct {
     pub(super) fn new(slots: Arc<Slots>, storage: Arc<Storage>) -> Direct {
         let blocking = Arc::new(Semaphore::new(MAX_BLOCKING));
-        Direct { slots, storage, blocking, altering: Arc::default(), coordinator: Arc::default() }
+        Direct {
+            slots,
+            storage,
+            blocking,
+            altering: Arc::default(),
+            changing_access: Arc::default(),
+            coordinator: Arc::default(),
+        }
     }
 
     pub(super) fn local_log(&self, slot: Arc<Slot>) -> LocalLog {
@@ -192,6 +202,18 @@ impl Backend for Direct {
                 change => drop(self.write(change).await?),
             }
             Ok(Vec::new())
+        })
+    }
+
+    fn commit_access(&self, change: AccessChange) -> Reply<'_, Vec<AccessOutcome>> {
+        Box::pin(async move {
+            let exclusive = Arc::clone(&self.changing_access).lock_owned().await;
+            let commit = move |slots: &Slots| {
+                let _exclusive = exclusive;
+                let outcomes = slots.refresh_catalog()?.access().evaluate(&change).outcomes;
+                slots.directory.commit(Change::Access(change)).map(|()| outcomes)
+            };
+            self.with_slots(commit).await
         })
     }
 

@@ -190,6 +190,7 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
         }
         Command::SetBucket(_) | Command::SetEviction(_) => unreachable!("the model has no bucket"),
         Command::DeleteRecords(_) | Command::ForgetSwap => unreachable!("the model only trims"),
+        Command::Access(_) => unreachable!("the model has neither rules nor users"),
         Command::SetBaselines(_) => unreachable!("the model has no size limits"),
         Command::Use(_) => {
             unreachable!("the model has no stored batches")

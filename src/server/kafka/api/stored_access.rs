@@ -1,0 +1,24 @@
+//! How the APIs for ACLs and users read and change what is stored. Their handlers check the caller's permission.
+
+use std::sync::Arc;
+
+use crate::log::access::{AccessChange, AccessOutcome, StoredAccess};
+use crate::server::kafka::call::Call;
+use crate::server::kafka::failure::of_controller;
+use crate::wire::kafka::error_code::Failure;
+
+/// The rules and users with every change that was acknowledged before the request, so that tools see no drift.
+pub(super) async fn confirmed(call: &Call<'_>) -> Result<Arc<StoredAccess>, Failure> {
+    Ok(Arc::clone(call.catalog().await.map_err(of_controller)?.access()))
+}
+
+/// Returns an outcome for each entry, once this server goes by the change.
+pub(super) async fn change(
+    call: &Call<'_>,
+    change: AccessChange,
+) -> Result<Vec<AccessOutcome>, Failure> {
+    if change.n_entries() == 0 {
+        return Ok(Vec::new());
+    }
+    call.set.change_access(&call.actor(), change).await.map_err(of_controller)
+}
