@@ -78,6 +78,8 @@ auth:
   policySecret: ""
   # Whether that secret also has model.conf, a custom model such as deploy/acl/model.conf.
   policyModel: false
+  # Lets Kafka's tools manage further users and ACL rules, which the servers store. It needs `policySecret`.
+  storedAccess: false
 
 # The service for clients inside Kubernetes.
 service:

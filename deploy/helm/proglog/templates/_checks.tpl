@@ -3,7 +3,7 @@
 dir http-addr grpc-addr health-addr advertise-http advertise-grpc external-grpc-addr advertise-external-grpc
 node-name initial-nodes join vote peer-addr advertise-peer peer-tls-cert peer-tls-key peer-tls-ca
 kafka-addr advertise-kafka kafka-security external-kafka-addr advertise-external-kafka external-kafka-security
-tls-cert tls-key tls-client-ca users-file token-key token-key-ca acl-policy-file acl-model-file insecure
+tls-cert tls-key tls-client-ca users-file token-key token-key-ca acl-policy-file acl-model-file stored-access insecure
 bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- end }}
 
@@ -49,6 +49,9 @@ bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- end -}}
 {{- if and .Values.auth.policyModel (not .Values.auth.policySecret) -}}
 {{- fail "auth.policyModel needs auth.policySecret" -}}
+{{- end -}}
+{{- if and .Values.auth.storedAccess (not .Values.auth.policySecret) -}}
+{{- fail "auth.storedAccess needs auth.policySecret, whose policy names the first administrator" -}}
 {{- end -}}
 {{- range $name, $protocol := include "proglog.kafkaSecurity" . | fromYaml -}}
 {{- if and (hasSuffix "ssl" $protocol) (not (include "proglog.tlsSecret" $)) -}}

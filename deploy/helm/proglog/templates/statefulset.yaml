@@ -161,6 +161,9 @@ spec:
             {{- if .Values.auth.policyModel }}
             - --acl-model-file=/etc/proglog/policy/model.conf
             {{- end }}
+            {{- if .Values.auth.storedAccess }}
+            - --stored-access
+            {{- end }}
             {{- range $flag, $key := dict "bucket" "url" "bucket-interval" "interval" "bucket-keep" "keep" "bucket-cache" "cache" "local-age" "localAge" }}
             {{- with get $bucket $key }}
             - {{ printf "--%s=%s" $flag (kindIs "string" . | ternary . (toJson .)) | quote }}
