@@ -2,6 +2,8 @@
 
 use thiserror::Error;
 
+use super::users::LoginError;
+
 /// Any valid object is shorter. An invalid one may be very long, and a response may repeat it for each partition.
 const MAX_OBJECT_BYTES: usize = 300;
 
@@ -37,6 +39,13 @@ pub(super) fn quoted(object: &str) -> String {
 }
 
 impl AccessError {
+    pub(crate) const fn of_ended_session(reason: LoginError) -> AccessError {
+        match reason {
+            LoginError::Untrusted => AccessError::Untrusted,
+            _ => AccessError::Unauthenticated(CredentialKind::Outdated),
+        }
+    }
+
     pub(crate) const fn hint(&self) -> &'static str {
         match self {
             AccessError::Unauthenticated(sent) => sent.hint(),

@@ -9,7 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use thiserror::Error;
 
-use super::access_error::{AccessError, CredentialKind};
+use super::access_error::AccessError;
 use super::acl::{AccessList, Action};
 use super::login::Passwords;
 use super::reload::Reload;
@@ -140,12 +140,17 @@ impl Guard {
     /// Also accepts the names and passwords of these users. Callers then have to authenticate.
     #[must_use]
     pub fn with_users(self, users: Users) -> Guard {
+        let users = match &self.access_trust {
+            Some(trust) => users.with_stored(Arc::clone(trust)),
+            None => users,
+        };
         Guard { users: Some(users), demands_identity: true, ..self }
     }
 
     /// Also uses the rules and users that the server has stored.
     pub(crate) fn with_stored_access(self, trust: Arc<AccessTrust>) -> Guard {
-        Guard { access_trust: Some(trust), ..self }
+        let users = self.users.unwrap_or_else(Users::none).with_stored(Arc::clone(&trust));
+        Guard { users: Some(users), access_trust: Some(trust), ..self }
     }
 
     pub(crate) const fn access_trust(&self) -> Option<&Arc<AccessTrust>> {
@@ -229,11 +234,11 @@ impl Guard {
         identify_user(credentials, login).map_err(|reason| self.unauthenticated(reason, attempt))
     }
 
-    /// Counts, logs and returns the rejection of a request in flight whose session was revoked.
-    pub(crate) fn reject_revoked(&self, subject: &Subject) -> AccessError {
+    /// Counts, logs and returns the rejection of a request in flight whose session has ended.
+    pub(crate) fn reject_ended(&self, subject: &Subject, reason: LoginError) -> AccessError {
         let attempt = Attempt { user: subject.name(), ..Attempt::default() };
-        self.unauthenticated(LoginError::Revoked.into(), attempt);
-        AccessError::Unauthenticated(CredentialKind::Outdated)
+        self.unauthenticated(reason.into(), attempt);
+        AccessError::of_ended_session(reason)
     }
 
     /// The name of the default log in the ACL.
@@ -343,7 +348,7 @@ impl Guard {
     fn unauthenticated(&self, reason: Reason, attempt: Attempt<'_>) -> Refusal {
         self.n_unauthenticated.fetch_add(1, Ordering::Relaxed);
         let Attempt { protocol, client, action, user } = attempt;
-        let user = user.filter(|name| self.users.as_ref().is_some_and(|users| users.has(name)));
+        let user = user.filter(|name| self.users.as_ref().is_some_and(|users| users.knows(name)));
         if let Some(n_suppressed) = self.warnings.admit(&format!("{protocol:?} {reason} {user:?}"))
         {
             tracing::warn!(

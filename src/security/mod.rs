@@ -59,8 +59,8 @@ pub(crate) use text::clean_pem;
 pub(crate) use token::ProviderKeys;
 pub use token::{DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, TokenConfig, Verifier};
 pub(crate) use users::{
-    LoginError, MAX_PASSWORD_BYTES, Password, ScramClient, ScramExchange, Session, new_user,
-    random, read_users_file,
+    LoginError, MAX_PASSWORD_BYTES, Password, ScramClient, ScramExchange, Session, new_credential,
+    new_user, random, read_users_file,
 };
 pub use users::{PasswordError, Users, UsersError};
 pub(crate) use warning_limit::WarningLimit;

@@ -17,7 +17,7 @@ use super::lease::{Lease, LeasedBody, RECHECK_INTERVAL, RejectionTrailers};
 use crate::log::{CatalogError, LogError, LogName, LogSettings, SettingsChange};
 use crate::security::{
     ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Identity, Login,
-    LoginError, Resource, Session, Stored, Subject, Users, bearer_token,
+    LoginError, Resource, Session, Subject, Users, bearer_token,
 };
 use crate::service::{GroupAccess, Logs, ServiceError};
 
@@ -207,11 +207,13 @@ impl Admission {
                 // A password that wasn't checked is counted and logged, too, so that a flood shows in full.
                 let subject =
                     guard.require_user(&credentials(remote.certificate, None), result, attempt);
-                if matches!(result, Err(LoginError::Busy)) {
-                    return Err(Denial::Busy);
-                }
-                let identity =
-                    Some((Arc::clone(guard), remote.identity(subject.or(Err(rejected))?, false)));
+                let is_stored = match result {
+                    Err(LoginError::Busy) => return Err(Denial::Busy),
+                    Err(LoginError::Untrusted) => return Err(AccessError::Untrusted.into()),
+                    _ => result.as_ref().is_ok_and(Session::is_stored),
+                };
+                let identity = remote.identity(subject.or(Err(rejected))?, is_stored);
+                let identity = Some((Arc::clone(guard), identity));
                 Ok(Caller { identity, session: result.clone().ok(), ..Caller::default() })
             }
         }
@@ -335,12 +337,6 @@ impl Caller {
     /// one that clients retry, because they give up after a denial, and believe a list that has gaps.
     pub(super) fn lacked_trust(&self) -> bool {
         self.identity.as_ref().is_some_and(|(_, identity)| identity.lacked_trust())
-    }
-
-    /// Whether the caller is a stored user who may have been deleted without this node's knowledge.
-    pub(super) fn is_untrusted_user(&self) -> bool {
-        let Some((guard, identity)) = &self.identity else { return false };
-        identity.is_stored && !matches!(guard.stored(), Stored::Trusted(_))
     }
 
     /// Checks that a response may be sent, which has taken this long. A read may have waited for records until after

@@ -16,7 +16,7 @@ use hyper::HeaderMap;
 use hyper::body::{Frame, SizeHint};
 
 use crate::log::LogName;
-use crate::security::{AccessError, Guard, Identity, Need, Resource, Session};
+use crate::security::{AccessError, Guard, Identity, LoginError, Need, Resource, Session};
 
 /// How often the permission for a stream is checked again.
 pub(super) const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ pub(super) struct Lease {
     permission: Option<(LogName, Need)>,
     checked: Instant,
     /// Completes when the session is revoked. It is only made for a stream that has to wait.
-    revocation: Option<BoxFuture<'static, ()>>,
+    revocation: Option<BoxFuture<'static, LoginError>>,
 }
 
 impl Lease {
@@ -45,8 +45,8 @@ impl Lease {
 
     /// Checks the session. Also checks the permission, unless its last check was within [`RECHECK_INTERVAL`].
     pub(super) fn renew(&mut self) -> Result<(), AccessError> {
-        if self.session.as_ref().is_some_and(Session::is_revoked) {
-            return Err(self.guard.reject_revoked(&self.identity.subject));
+        if let Some(Err(reason)) = self.session.as_ref().map(Session::check) {
+            return Err(self.guard.reject_ended(&self.identity.subject, reason));
         }
         let Some((log, need)) = &self.permission else { return Ok(()) };
         if self.checked.elapsed() < RECHECK_INTERVAL {
@@ -61,12 +61,12 @@ impl Lease {
         let Some(session) = &self.session else { return Poll::Pending };
         let revocation = self.revocation.get_or_insert_with(|| {
             let session = session.clone();
-            async move { session.revoked().await }.boxed()
+            async move { session.ended().await }.boxed()
         });
-        ready!(revocation.poll_unpin(context));
+        let reason = ready!(revocation.poll_unpin(context));
         // A future that has completed must not be polled again.
         self.revocation = None;
-        Poll::Ready(self.guard.reject_revoked(&self.identity.subject))
+        Poll::Ready(self.guard.reject_ended(&self.identity.subject, reason))
     }
 }
 

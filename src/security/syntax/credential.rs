@@ -2,13 +2,14 @@
 //! `MECHANISM$ITERATIONS:SALT$STORED_KEY:SERVER_KEY`.
 
 use std::fmt;
+use std::num::NonZeroU32;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-/// The iteration count of PBKDF2, which is Kafka's default. All credentials have the same count and the same length of
-/// salt, because a user with other values could be told from one that doesn't exist.
-pub(crate) const ITERATIONS: u32 = 4096;
+/// The iteration count of PBKDF2, which is Kafka's default. All credentials in a users file have the same count and the
+/// same length of salt, because a user with other values could be told from one that doesn't exist.
+pub(crate) const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("it isn't zero");
 pub(crate) const SALT_BYTES: usize = 16;
 
 /// The hash function of a SCRAM mechanism.
@@ -40,7 +41,8 @@ impl ScramHash {
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Credential {
     pub(crate) hash: ScramHash,
-    pub(crate) salt: [u8; SALT_BYTES],
+    pub(crate) iterations: NonZeroU32,
+    pub(crate) salt: Vec<u8>,
     pub(crate) stored_key: Vec<u8>,
     pub(crate) server_key: Vec<u8>,
 }
@@ -54,16 +56,17 @@ impl Credential {
         let key = |text| STANDARD.decode(text).ok().filter(|key| key.len() == hash.n_bytes());
         Some(Credential {
             hash,
-            salt: STANDARD.decode(salt).ok()?.try_into().ok()?,
+            iterations: ITERATIONS,
+            salt: STANDARD.decode(salt).ok().filter(|salt| salt.len() == SALT_BYTES)?,
             stored_key: key(stored_key)?,
             server_key: key(server_key)?,
         })
     }
 
     pub(crate) fn to_text(&self) -> String {
-        let [salt, stored_key, server_key] = [&self.salt[..], &self.stored_key, &self.server_key]
-            .map(|bytes| STANDARD.encode(bytes));
-        format!("{}${ITERATIONS}:{salt}${stored_key}:{server_key}", self.hash.mechanism())
+        let [salt, stored_key, server_key] =
+            [&self.salt, &self.stored_key, &self.server_key].map(|bytes| STANDARD.encode(bytes));
+        format!("{}${}:{salt}${stored_key}:{server_key}", self.hash.mechanism(), self.iterations)
     }
 }
 

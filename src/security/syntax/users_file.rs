@@ -189,7 +189,8 @@ mod tests {
     fn user(name: &str, filler: u8) -> User {
         let credential = |hash: ScramHash| Credential {
             hash,
-            salt: [filler; 16],
+            iterations: super::super::credential::ITERATIONS,
+            salt: vec![filler; 16],
             stored_key: vec![filler; hash.n_bytes()],
             server_key: vec![!filler; hash.n_bytes()],
         };

@@ -4,14 +4,19 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use aws_lc_rs::hmac::Tag;
 use tokio::sync::Notify;
+use tokio::time::sleep;
 
 use super::error::LoginError;
 use super::keys::{are_equal, random, sign};
-use crate::security::syntax::credential::{Credential, SALT_BYTES, ScramHash};
+use crate::security::syntax::credential::{Credential, ITERATIONS, SALT_BYTES, ScramHash};
 use crate::security::syntax::users_file::{DecoyKey, User, UsersFile};
+
+/// How often the session of a stored user is checked while it is idle.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One user with one password. A reload keeps the account as long as the user's line stays the same.
 struct Account {
@@ -22,31 +27,74 @@ struct Account {
     revocation: Notify,
 }
 
+impl Account {
+    fn check(&self) -> Result<(), LoginError> {
+        if self.is_revoked.load(Ordering::SeqCst) { Err(LoginError::Revoked) } else { Ok(()) }
+    }
+}
+
 /// The proof that a user has logged in. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Session(Arc<Account>);
+pub(crate) struct Session(Origin);
+
+#[derive(Clone)]
+enum Origin {
+    File(Arc<Account>),
+    Stored { name: Arc<str>, check: Arc<dyn Fn() -> Result<(), LoginError> + Send + Sync> },
+}
 
 impl Session {
+    /// The session of a stored user, which lasts while `check` succeeds.
+    pub(super) fn stored(
+        name: &str,
+        check: impl Fn() -> Result<(), LoginError> + Send + Sync + 'static,
+    ) -> Session {
+        Session(Origin::Stored { name: name.into(), check: Arc::new(check) })
+    }
+
     pub(crate) fn name(&self) -> &str {
-        &self.0.user.name
-    }
-
-    /// Whether the user was removed, or the password was changed.
-    pub(crate) fn is_revoked(&self) -> bool {
-        self.0.is_revoked.load(Ordering::SeqCst)
-    }
-
-    /// Waits until [`Session::is_revoked`] is true.
-    pub(crate) async fn revoked(&self) {
-        // The future is created before the check, so that no notification is missed.
-        let notified = self.0.revocation.notified();
-        if !self.is_revoked() {
-            notified.await;
+        match &self.0 {
+            Origin::File(account) => &account.user.name,
+            Origin::Stored { name, .. } => name,
         }
     }
 
+    /// Whether the user is a stored one, to whom the policy file never applies.
+    pub(crate) const fn is_stored(&self) -> bool {
+        matches!(self.0, Origin::Stored { .. })
+    }
+
+    /// Fails with [`LoginError::Revoked`] or [`LoginError::Untrusted`] if the session has to end.
+    pub(crate) fn check(&self) -> Result<(), LoginError> {
+        match &self.0 {
+            Origin::File(account) => account.check(),
+            Origin::Stored { check, .. } => check(),
+        }
+    }
+
+    /// Waits until [`Session::check`] fails, and returns its error.
+    pub(crate) async fn ended(&self) -> LoginError {
+        loop {
+            // The future is created before the check, so that no notification is missed.
+            let revocation = match &self.0 {
+                Origin::File(account) => Some(account.revocation.notified()),
+                Origin::Stored { .. } => None,
+            };
+            if let Err(error) = self.check() {
+                return error;
+            }
+            match revocation {
+                Some(revocation) => revocation.await,
+                None => sleep(CHECK_INTERVAL).await,
+            }
+        }
+    }
+
+    /// Does nothing for a stored user, whose session outlasts the password.
     pub(super) fn remember_password(&self, keyed_hash: Tag) {
-        self.0.verified.get_or_init(|| keyed_hash);
+        if let Origin::File(account) = &self.0 {
+            account.verified.get_or_init(|| keyed_hash);
+        }
     }
 }
 
@@ -60,18 +108,21 @@ impl fmt::Debug for Session {
 pub(super) struct Claim {
     /// The user's credential, or a decoy that no password matches.
     pub(super) credential: Credential,
-    account: Option<Arc<Account>>,
+    /// The session that the right password begins, or why none does.
+    pub(super) session: Result<Session, LoginError>,
+    /// True if the stored users couldn't be consulted. Every failure then has the same error, so that a caller can't
+    /// tell which names the file has.
+    pub(super) lacks_trust: bool,
 }
 
 impl Claim {
     /// Concludes the login. `is_proven` says whether the caller's password or proof has matched the credential.
-    pub(super) fn conclude(self, is_proven: bool) -> Result<Session, LoginError> {
-        let session = Session(self.account.ok_or(LoginError::UnknownUser)?);
-        match is_proven {
+    pub(super) fn conclude(&self, is_proven: bool) -> Result<Session, LoginError> {
+        let result = self.session.clone().and_then(|session| match is_proven {
+            true => session.check().map(|()| session),
             false => Err(LoginError::WrongPassword),
-            true if session.is_revoked() => Err(LoginError::Revoked),
-            true => Ok(session),
-        }
+        });
+        if self.lacks_trust { result.or(Err(LoginError::Untrusted)) } else { result }
     }
 }
 
@@ -125,19 +176,26 @@ impl Accounts {
 
     /// Looks a user up. The decoy is computed for known users, too, so that both cases take the same time.
     pub(super) fn claim(&self, name: &str, hash: ScramHash) -> Claim {
-        let mut salt = [0; SALT_BYTES];
-        salt.copy_from_slice(&sign(hash, &self.decoy_key, name.as_bytes()).as_ref()[..SALT_BYTES]);
-        let no_key = vec![0; hash.n_bytes()];
-        let decoy = Credential { hash, salt, stored_key: no_key.clone(), server_key: no_key };
-        let account = self.by_name.get(name).cloned();
-        let credential = account.as_ref().map_or(&decoy, |account| account.user.credential(hash));
-        Claim { credential: credential.clone(), account }
+        let decoy = Credential {
+            hash,
+            iterations: ITERATIONS,
+            salt: sign(hash, &self.decoy_key, name.as_bytes()).as_ref()[..SALT_BYTES].to_vec(),
+            stored_key: vec![0; hash.n_bytes()],
+            server_key: vec![0; hash.n_bytes()],
+        };
+        let account = self.by_name.get(name);
+        let session = account.map(|account| Session(Origin::File(Arc::clone(account))));
+        Claim {
+            credential: account.map_or(&decoy, |account| account.user.credential(hash)).clone(),
+            session: session.ok_or(LoginError::UnknownUser),
+            lacks_trust: false,
+        }
     }
 
     /// Returns a session if the password with this keyed hash was verified for the user before.
     pub(super) fn recall(&self, name: &str, keyed_hash: &Tag) -> Option<Session> {
         let account = self.by_name.get(name)?;
         let is_right = are_equal(account.verified.get()?.as_ref(), keyed_hash.as_ref());
-        is_right.then(|| Session(Arc::clone(account)))
+        is_right.then(|| Session(Origin::File(Arc::clone(account))))
     }
 }

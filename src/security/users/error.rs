@@ -47,6 +47,8 @@ pub(crate) enum LoginError {
     NoUsers,
     #[error("there is no such user")]
     UnknownUser,
+    #[error("the user has no credential for this SCRAM mechanism")]
+    OtherMechanism,
     #[error("the password is wrong")]
     WrongPassword,
     #[error("the user was removed, or the password was changed")]
@@ -54,4 +56,9 @@ pub(crate) enum LoginError {
     /// The password wasn't checked, so the caller should try again.
     #[error("too many passwords are waiting to be checked")]
     Busy,
+    /// The caller may be a stored user, and should try again.
+    #[error(
+        "the users file doesn't accept the login, and the stored users may be out of date on this node"
+    )]
+    Untrusted,
 }

@@ -3,10 +3,9 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use super::accounts::{Accounts, Claim, Session};
+use super::accounts::{Claim, Session};
 use super::error::LoginError;
 use super::keys::{is_proof, sign};
-use crate::security::syntax::credential::{ITERATIONS, ScramHash};
 use crate::security::syntax::scram::{ClientFinal, ClientFirst};
 
 /// An exchange that waits for the client's final message.
@@ -22,18 +21,17 @@ pub(crate) struct ScramExchange {
 }
 
 impl ScramExchange {
-    /// Takes the client's first message, and returns the server's.
+    /// Takes the client's first message, and returns the server's. `claim_of` looks up the user that it names.
     pub(super) fn begin(
-        accounts: &Accounts,
-        hash: ScramHash,
+        claim_of: impl FnOnce(&str) -> Claim,
         message: &[u8],
         server_nonce: &str,
     ) -> Result<(ScramExchange, String), LoginError> {
         let first = ClientFirst::parse(message).map_err(LoginError::Malformed)?;
-        let claim = accounts.claim(&first.name, hash);
+        let claim = claim_of(&first.name);
         let nonce = format!("{}{server_nonce}", first.nonce);
-        let salt = STANDARD.encode(claim.credential.salt);
-        let challenge = format!("r={nonce},s={salt},i={ITERATIONS}");
+        let salt = STANDARD.encode(&claim.credential.salt);
+        let challenge = format!("r={nonce},s={salt},i={}", claim.credential.iterations);
         let transcript = format!("{},{challenge}", first.bare);
         let header = first.header.to_owned();
         Ok((ScramExchange { name: first.name, claim, header, nonce, transcript }, challenge))

@@ -48,17 +48,18 @@ pub(super) fn salt_password(
     Secret::from(salted)
 }
 
-/// Hashes a password. This is slow on purpose, so async code must not call it.
+/// Derives the stored key and the server key from a salted password.
+pub(super) fn keys_of(hash: ScramHash, salted: &[u8]) -> (Vec<u8>, Vec<u8>) {
+    let client_key = sign(hash, salted, b"Client Key");
+    let server_key = sign(hash, salted, b"Server Key");
+    (stored_key(hash, client_key.as_ref()).as_ref().to_vec(), server_key.as_ref().to_vec())
+}
+
+/// Hashes a password for a users file. This is slow on purpose, so async code must not call it.
 pub(super) fn derive(hash: ScramHash, password: &[u8], salt: [u8; SALT_BYTES]) -> Credential {
-    let iterations = const { NonZeroU32::new(ITERATIONS).expect("it isn't zero") };
-    let salted = salt_password(hash, password, &salt, iterations);
-    let client_key = sign(hash, salted.expose(), b"Client Key");
-    Credential {
-        hash,
-        salt,
-        stored_key: stored_key(hash, client_key.as_ref()).as_ref().to_vec(),
-        server_key: sign(hash, salted.expose(), b"Server Key").as_ref().to_vec(),
-    }
+    let salted = salt_password(hash, password, &salt, ITERATIONS);
+    let (stored_key, server_key) = keys_of(hash, salted.expose());
+    Credential { hash, iterations: ITERATIONS, salt: salt.to_vec(), stored_key, server_key }
 }
 
 /// Makes a user's credentials, with new salts.
@@ -70,9 +71,10 @@ pub(crate) fn new_user(name: &str, password: &Password) -> User {
 
 /// Whether the credential is that of this password. This is as slow as [`derive()`].
 pub(super) fn is_password(credential: &Credential, password: &[u8]) -> bool {
-    let derived = derive(credential.hash, password, credential.salt);
+    let salted = salt_password(credential.hash, password, &credential.salt, credential.iterations);
+    let (stored_key, _) = keys_of(credential.hash, salted.expose());
     // HMAC pads its key with zeros, so the right password followed by zero bytes would match, too.
-    are_equal(&derived.stored_key, &credential.stored_key) && !password.contains(&0)
+    are_equal(&stored_key, &credential.stored_key) && !password.contains(&0)
 }
 
 /// Whether a client has computed this proof of `message` from the credential's password.

@@ -1,6 +1,8 @@
 //! SCRAM's published vectors, what callers can learn, and what a reload or a flood does to those who are logged in.
 
+use std::num::NonZeroU32;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,6 +11,9 @@ use futures_util::FutureExt;
 use super::accounts::Accounts;
 use super::verifier::MAX_WAITING;
 use super::*;
+use crate::locks::Mutex;
+use crate::log::access::{AccessEdit, ScramMechanism, StoredAccess, StoredUser, UserId};
+use crate::security::stored::AccessTrust;
 use crate::security::syntax::credential::ScramHash::{Sha256, Sha512};
 use crate::security::syntax::users_file::{User, UsersFile};
 use crate::security::testing::TestDir;
@@ -33,7 +38,8 @@ fn accounts_of_the_rfc() -> Accounts {
 }
 
 fn begin(accounts: &Accounts, first: &str, nonce: &str) -> (ScramExchange, String) {
-    ScramExchange::begin(accounts, Sha256, first.as_bytes(), nonce).expect("a challenge")
+    let claim_of = |name: &str| accounts.claim(name, Sha256);
+    ScramExchange::begin(claim_of, first.as_bytes(), nonce).expect("a challenge")
 }
 
 #[test]
@@ -158,7 +164,7 @@ async fn a_reload_revokes_only_the_users_that_it_changes() {
     for name in ["kept", "changed", "removed"] {
         sessions.push(users.verify(name, "right").await.expect("a login"));
     }
-    let mut waits = Vec::from_iter(sessions.iter().map(|session| session.revoked().boxed()));
+    let mut waits = Vec::from_iter(sessions.iter().map(|session| session.ended().boxed()));
     let mut have_ended = || Vec::from_iter(waits.iter_mut().map(|it| it.now_or_never().is_some()));
 
     fixture.dir.private("users", "nonsense");
@@ -188,6 +194,97 @@ async fn a_flood_waits_within_a_bound_and_holds_up_nobody_who_is_logged_in() {
     assert!(users.recall("ann", "right").is_some());
     drop((flood, all_turns));
     assert_eq!(users.verify("eve", "wrong").await.err(), Some(LoginError::UnknownUser));
+}
+
+/// What a node has stored. It is `None` while the node has no trust.
+#[derive(Clone, Default)]
+struct Store(Arc<Mutex<Option<Arc<StoredAccess>>>>);
+
+impl Store {
+    fn beside(&self, users: Users) -> Users {
+        let trust = Arc::new(AccessTrust::default());
+        let store = self.clone();
+        trust.connect(move || store.0.lock().clone());
+        users.with_stored(trust)
+    }
+
+    /// Makes "sam" the only stored user, with this id and these passwords for SCRAM-SHA-256 and SCRAM-SHA-512.
+    fn set(&self, id: u8, sha256: Option<&str>, sha512: Option<&str>) {
+        let credential = |mechanism, hash, password: &str| {
+            let iterations = NonZeroU32::new(5000).expect("not zero");
+            let salted = keys::salt_password(hash, password.as_bytes(), b"salt", iterations);
+            new_credential(mechanism, 5000, b"salt", salted.expose()).expect("a credential")
+        };
+        let user = StoredUser {
+            id: UserId([id; 16]),
+            sha256: sha256.map(|password| credential(ScramMechanism::Sha256, Sha256, password)),
+            sha512: sha512.map(|password| credential(ScramMechanism::Sha512, Sha512, password)),
+        };
+        let mut access = StoredAccess::default();
+        access.put(AccessEdit::SetUser("sam".to_owned(), Some(user)));
+        *self.0.lock() = Some(Arc::new(access));
+    }
+}
+
+#[tokio::test]
+async fn a_stored_session_outlasts_its_password_but_not_its_user() {
+    let store = Store::default();
+    let users = store.beside(Users::none());
+    store.set(1, Some("first"), None);
+    let session = users.verify("sam", "first").await.expect("a login");
+    assert!(session.is_stored() && users.recall("sam", "first").is_some());
+    assert!(users.recall("sam", "wrong").is_none());
+
+    // A plain password is checked with SHA-512 as soon as the user has that.
+    store.set(1, Some("first"), Some("second"));
+    assert!(users.recall("sam", "first").is_none(), "an OLD PASSWORD is remembered");
+    assert_eq!(users.verify("sam", "first").await.err(), Some(LoginError::WrongPassword));
+    users.verify("sam", "second").await.expect("a login");
+    assert_eq!(session.check(), Ok(()));
+
+    let mut ended = session.ended().boxed();
+    assert_eq!(ended.as_mut().now_or_never(), None);
+    store.set(2, Some("first"), Some("second"));
+    assert_eq!(session.check(), Err(LoginError::Revoked), "a DELETED USER keeps its session");
+    assert_eq!(ended.await, LoginError::Revoked);
+}
+
+#[tokio::test]
+async fn a_name_in_the_file_hides_a_stored_user() {
+    let store = Store::default();
+    let mut fixture = Fixture::of(&[]);
+    let users = store.beside(fixture.open());
+    store.set(1, None, Some("stored"));
+    let session = users.verify("sam", "stored").await.expect("a login");
+
+    fixture.set("sam", "right");
+    fixture.save();
+    assert_eq!(users.reload_if_changed(), Reload::Reloaded);
+    assert_eq!(session.check(), Err(LoginError::Revoked));
+    assert!(users.recall("sam", "stored").is_none());
+    assert_eq!(users.verify("sam", "stored").await.err(), Some(LoginError::WrongPassword));
+    assert!(!users.verify("sam", "right").await.expect("a login").is_stored());
+}
+
+#[tokio::test]
+async fn without_trust_only_the_file_accepts_a_login_and_no_rejection_is_final() {
+    let store = Store::default();
+    let users = store.beside(Fixture::of(&["ann"]).open());
+    store.set(1, None, Some("stored"));
+    let session = users.verify("sam", "stored").await.expect("a login");
+
+    *store.0.lock() = None;
+    assert_eq!(session.check(), Err(LoginError::Untrusted));
+    for (name, password) in [("sam", "stored"), ("eve", "right"), ("ann", "wrong")] {
+        assert_eq!(users.verify(name, password).await.err(), Some(LoginError::Untrusted), "{name}");
+    }
+    assert_eq!(users.verify("ann", "right").await.expect("a login").check(), Ok(()));
+
+    // The client has got a decoy's salt, so its proof is wrong through no fault of its own.
+    let (exchange, challenge) = users.challenge(Sha512, b"n,,n=sam,r=abc").expect("a challenge");
+    store.set(1, None, Some("stored"));
+    let last = format!("c=biws,{},p=AAAA", challenge.split(',').next().expect("a nonce"));
+    assert_eq!(exchange.finish(last.as_bytes()).err(), Some(LoginError::Untrusted));
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! so a user who has logged in never waits behind the wrong passwords of others.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 
@@ -14,17 +14,16 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
-use super::accounts::{Accounts, Session};
+use super::accounts::{Claim, Session};
 use super::error::{LoginError, UsersError};
 use super::exchange::ScramExchange;
 use super::keys::{is_password, random};
-use crate::locks::Mutex;
-use crate::security::file::FileError;
-use crate::security::reload::{FileSource, LiveValue, Reload};
-use crate::security::secret::{Secret, read_secret};
+use super::source::UsersSource;
+use super::stored::StoredUsers;
+use crate::security::reload::{LiveValue, Reload};
+use crate::security::secret::Secret;
+use crate::security::stored::AccessTrust;
 use crate::security::syntax::credential::ScramHash;
-use crate::security::syntax::users_file::{BadLine, UsersFile};
-use crate::text_file::decode;
 
 /// One password is hashed at a time for this many cores.
 const CORES_PER_HASH: usize = 4;
@@ -36,7 +35,9 @@ pub(super) const MAX_WAITING: usize = 1024;
 ///
 /// [`Guard::with_users`]: crate::security::Guard::with_users
 pub struct Users {
-    accounts: LiveValue<UsersSource>,
+    accounts: Arc<LiveValue<UsersSource>>,
+    /// `None` without `--stored-access`.
+    stored: Option<Arc<StoredUsers>>,
     /// The key of the hashes by which verified passwords are recognized. It exists only in this process.
     recall_key: hmac::Key,
     places: Semaphore,
@@ -49,14 +50,29 @@ impl Users {
     /// # Errors
     /// [`UsersError`].
     pub fn open(path: &Path) -> Result<Users, UsersError> {
+        LiveValue::load(UsersSource::of(path)).map(Users::of)
+    }
+
+    /// The users of a server that has no users file.
+    pub(in crate::security) fn none() -> Users {
+        Users::of(LiveValue::load(UsersSource::default()).expect("no file is read"))
+    }
+
+    fn of(accounts: LiveValue<UsersSource>) -> Users {
         let n_cores = available_parallelism().map_or(1, usize::from);
-        let source = UsersSource { path: path.to_owned(), current: Mutex::default() };
-        Ok(Users {
-            accounts: LiveValue::load(source)?,
+        Users {
+            accounts: Arc::new(accounts),
+            stored: None,
             recall_key: hmac::Key::new(hmac::HMAC_SHA256, &random::<32>()),
             places: Semaphore::new(MAX_WAITING),
             turns: Arc::new(Semaphore::new(n_cores.div_ceil(CORES_PER_HASH))),
-        })
+        }
+    }
+
+    /// Also accepts the stored users whose names the file doesn't have.
+    pub(in crate::security) fn with_stored(self, trust: Arc<AccessTrust>) -> Users {
+        let stored = StoredUsers::new(trust, Arc::clone(&self.accounts));
+        Users { stored: Some(Arc::new(stored)), ..self }
     }
 
     pub(in crate::security) fn reload_if_changed(&self) -> Reload {
@@ -68,13 +84,21 @@ impl Users {
         self.accounts.rejection()
     }
 
-    pub(in crate::security) fn has(&self, name: &str) -> bool {
+    /// Whether the users file has this name.
+    pub(crate) fn has(&self, name: &str) -> bool {
         self.accounts.get().has(name)
+    }
+
+    /// Whether this is the name of a user, in the file or stored.
+    pub(in crate::security) fn knows(&self, name: &str) -> bool {
+        self.has(name) || self.stored.as_ref().is_some_and(|stored| stored.has(name))
     }
 
     /// Returns a session if this password was verified before. Otherwise it takes [`Users::verify`] to find out.
     pub(in crate::security) fn recall(&self, name: &str, password: &str) -> Option<Session> {
-        self.accounts.get().recall(name, &self.keyed_hash(password))
+        let keyed_hash = self.keyed_hash(password);
+        let of_file = self.accounts.get().recall(name, &keyed_hash);
+        of_file.or_else(|| self.stored.as_ref()?.recall(name, &keyed_hash))
     }
 
     /// Waits for a turn to hash the password, and checks it.
@@ -89,14 +113,20 @@ impl Users {
         if let Some(session) = self.recall(name, password) {
             return Ok(session);
         }
-        let claim = self.accounts.get().claim(name, ScramHash::Sha256);
+        let claim = self.claim(name, None);
+        let stored = self.stored.clone();
         let keyed_hash = self.keyed_hash(password);
         let password = Secret::from(password.as_bytes().to_vec());
         let check = move || {
             // The thread holds the turn, because it goes on even if the caller disconnects.
             let _turn = turn;
             let is_proven = is_password(&claim.credential, password.expose());
-            claim.conclude(is_proven).inspect(|session| session.remember_password(keyed_hash))
+            claim.conclude(is_proven).inspect(|session| match stored {
+                Some(stored) if session.is_stored() => {
+                    stored.remember(session.name(), claim.credential, keyed_hash);
+                }
+                _ => session.remember_password(keyed_hash),
+            })
         };
         spawn_blocking(check).await.unwrap_or(Err(LoginError::Busy))
     }
@@ -108,7 +138,16 @@ impl Users {
         message: &[u8],
     ) -> Result<(ScramExchange, String), LoginError> {
         let nonce = URL_SAFE_NO_PAD.encode(random::<18>());
-        ScramExchange::begin(&self.accounts.get(), hash, message, &nonce)
+        ScramExchange::begin(|name| self.claim(name, Some(hash)), message, &nonce)
+    }
+
+    /// Looks a user up, for a SCRAM mechanism or, with `None`, for a plain password.
+    fn claim(&self, name: &str, hash: Option<ScramHash>) -> Claim {
+        let of_file = self.accounts.get().claim(name, hash.unwrap_or(ScramHash::Sha256));
+        match &self.stored {
+            Some(stored) => stored.claim(name, hash, of_file),
+            None => of_file,
+        }
     }
 
     fn keyed_hash(&self, password: &str) -> hmac::Tag {
@@ -120,46 +159,4 @@ impl fmt::Debug for Users {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Users").field(&self.accounts.source().path).finish()
     }
-}
-
-struct UsersSource {
-    path: PathBuf,
-    /// The accounts that were built last, whose sessions the next version continues or revokes.
-    current: Mutex<Accounts>,
-}
-
-impl FileSource for UsersSource {
-    type Contents = Secret;
-    type Value = Accounts;
-    type Error = UsersError;
-
-    fn name(&self) -> &'static str {
-        "the users"
-    }
-
-    fn read(&self) -> Result<Secret, UsersError> {
-        Ok(read_secret(&self.path)?)
-    }
-
-    fn build(&self, contents: &Secret) -> Result<Accounts, UsersError> {
-        let file = parse(&self.path, contents)?;
-        let mut current = self.current.lock();
-        *current = current.succeed(&file);
-        Ok(current.clone())
-    }
-}
-
-/// Reads a users file as a server does.
-pub(crate) fn read_users_file(path: &Path) -> Result<UsersFile, UsersError> {
-    parse(path, &read_secret(path)?)
-}
-
-fn parse(path: &Path, contents: &Secret) -> Result<UsersFile, UsersError> {
-    let text = decode(contents.expose())
-        .map_err(|reason| FileError::NotText { path: path.into(), reason: reason.to_string() })?;
-    UsersFile::parse(&text).map_err(|BadLine { line, reason }| UsersError::Line {
-        path: path.into(),
-        line,
-        reason,
-    })
 }

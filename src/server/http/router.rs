@@ -23,7 +23,7 @@ use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
 use super::{cors, path, registry, response_memory, welcome};
-use crate::security::{AccessError, CredentialKind, Session};
+use crate::security::{AccessError, Session};
 use crate::server::admission::{Access, Caller, Certificate, Need, Remote, subject_of};
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;
@@ -172,12 +172,11 @@ fn is_for_registry(app: &App, request: &Request) -> bool {
     app.logs.vitals.has_registry && registry::has_path(request.uri().path())
 }
 
-/// Waits for a response, but rejects the request as soon as its user is removed or has another password.
+/// Waits for a response, but rejects the request as soon as its user's session ends.
 async fn unless_revoked(responding: BoxFuture<'static, Response>, session: Session) -> Response {
-    let outdated = AccessError::Unauthenticated(CredentialKind::Outdated);
     tokio::select! {
         biased;
-        () = session.revoked() => Problem::from(outdated).into_response(),
+        reason = session.ended() => Problem::from(AccessError::of_ended_session(reason)).into_response(),
         response = responding => response,
     }
 }

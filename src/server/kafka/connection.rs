@@ -396,13 +396,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         self.forgets_brokers = software.forgets_brokers();
         self.is_java_lookup = software.is_java();
         let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
-        api::versions(
-            self.header.version,
-            software,
-            protocol,
-            self.broker.admission.has_acl() && !self.broker.admission.has_stored_access(),
-            out,
-        );
+        api::versions(self.header.version, software, protocol, &self.broker.admission, out);
     }
 
     /// Decodes a request, and reserves memory for its elements. If the request has to wait for that memory, the decoded
@@ -524,9 +518,6 @@ fn call<'a>(
 ) -> Result<Call<'a>, End> {
     let caller = login.caller.as_ref().ok_or_else(no_login)?;
     let set = broker.logs.set().map_err(|_| unavailable(broker, header))?;
-    if caller.is_untrusted_user() {
-        return Err(unavailable(broker, header));
-    }
     Ok(Call {
         broker,
         set,

@@ -10,7 +10,7 @@ use super::call::Client;
 use super::security::SecurityProtocol;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::syntax::scram::OTHER_IDENTITY;
-use crate::security::{self, LoginError, ScramExchange, Session, bearer_token};
+use crate::security::{self, AccessError, LoginError, ScramExchange, Session, bearer_token};
 use crate::server::admission::{Admission, Caller, Denial, Remote};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::writer::Writer;
@@ -117,15 +117,15 @@ impl<'a> Login<'a> {
         self.caller.as_ref()?.session()
     }
 
-    /// Whether the client has logged in as a user who was then removed, or given another password.
+    /// Whether the client has logged in as a user whose session has ended.
     pub(super) fn is_revoked(&self) -> bool {
-        self.session().is_some_and(Session::is_revoked)
+        self.session().is_some_and(|session| session.check().is_err())
     }
 
     /// Waits until [`Login::is_revoked`] is true.
     pub(super) async fn revoked(&self) {
         match self.session() {
-            Some(session) => session.revoked().await,
+            Some(session) => _ = session.ended().await,
             None => std::future::pending().await,
         }
     }
@@ -231,6 +231,9 @@ impl<'a> Login<'a> {
     ) -> Result<Result<i64, Failure>, Busy> {
         let caller = match self.admission.log_in(self.remote, login, None) {
             Err(Denial::Busy) => return Err(Busy(LoginError::Busy.to_string())),
+            Err(Denial::Refused(error @ AccessError::Untrusted)) => {
+                return Err(Busy(error.to_string()));
+            }
             caller => caller.ok(),
         };
         let is_same =

@@ -116,6 +116,9 @@ apis! {
     AlterPartitionReassignments = 45, 0, [4: 0..=0];
     ListPartitionReassignments = 46, 0, [4: 0..=0];
     OffsetDelete = 47, NEVER, [3: 0..=0];
+    DescribeClientQuotas = 48, 1, [12: 0..=1];
+    DescribeUserScramCredentials = 50, 0, [12: 0..=0];
+    AlterUserScramCredentials = 51, 0, [12: 0..=0];
     DescribeCluster = 60, 0, [3: 0..=1];
     DescribeProducers = 61, 0, [6: 0..=0];
     DescribeTransactions = 65, 0, [6: 0..=0];

@@ -12,6 +12,7 @@ use super::request::{
 };
 use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter, partitions};
 use super::unsupported;
+use super::users::CredentialChange;
 use super::writer::Writer;
 
 impl Header {
@@ -108,6 +109,9 @@ impl Request {
             ApiKey::IncrementalAlterConfigs => alter_configs(r, true)?,
             ApiKey::AlterPartitionReassignments => reassignments(r)?,
             ApiKey::ListPartitionReassignments => Other::ListPartitionReassignments,
+            ApiKey::DescribeClientQuotas => Other::DescribeClientQuotas,
+            ApiKey::DescribeUserScramCredentials => Other::DescribeUsers(r.array(Reader::string)?),
+            ApiKey::AlterUserScramCredentials => Other::AlterUsers(CredentialChange::decode(r)?),
             ApiKey::DescribeCluster => describe_cluster(r)?,
             ApiKey::DescribeLogDirs => Other::DescribeLogDirs(r.partition_numbers()?),
         }))

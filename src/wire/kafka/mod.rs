@@ -22,4 +22,5 @@ pub(crate) mod request;
 mod spare_buffers;
 pub(crate) mod transactions;
 pub(crate) mod unsupported;
+pub(crate) mod users;
 pub(crate) mod writer;

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::acls::{AclBinding, AclBindingFilter};
 use super::reader::Topics;
 use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter};
+use super::users::CredentialChange;
 use super::writer::Writer;
 
 /// The header of a request.
@@ -130,6 +131,10 @@ pub(crate) enum Other {
     },
     AlterPartitionReassignments(Topics<Reassignment>),
     ListPartitionReassignments,
+    DescribeClientQuotas,
+    /// An empty list asks for all users.
+    DescribeUsers(Vec<String>),
+    AlterUsers(Vec<CredentialChange>),
     DescribeCluster {
         with_operations: bool,
         endpoint_type: i8,

@@ -22,10 +22,7 @@ const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (40, "ExpireDelegationToken", 2, 2, |_, to| done(to.code().i64(-1).throttle(0))),
     (41, "DescribeDelegationToken", 3, 2, |_, to| done(to.code().count(0).throttle(0))),
     (43, "ElectLeaders", 2, 2, elect_leaders),
-    (48, "DescribeClientQuotas", 1, 1, |_, to| done(to.explained().null_array())),
     (49, "AlterClientQuotas", 1, 1, alter_client_quotas),
-    (50, "DescribeUserScramCredentials", 0, 0, |_, to| done(to.explained().count(0))),
-    (51, "AlterUserScramCredentials", 0, 0, alter_user_scram_credentials),
     (55, "DescribeQuorum", 2, 0, describe_quorum),
     (57, "UpdateFeatures", 2, 0, update_features),
     (64, "UnregisterBroker", 0, 0, |_, to| done(to.explained())),
@@ -132,10 +129,9 @@ enum Skipped {
     I32,
     I64,
     Text,
-    Blob,
 }
 
-use Skipped::{Blob, I8, I16, I32, I64, Text};
+use Skipped::{I8, I16, I32, I64, Text};
 
 fn skip(r: &mut Reader, fields: &[Skipped]) -> Decoded<()> {
     fields.iter().try_for_each(|field| match field {
@@ -144,7 +140,6 @@ fn skip(r: &mut Reader, fields: &[Skipped]) -> Decoded<()> {
         I32 => r.i32().map(drop),
         I64 => r.i64().map(drop),
         Text => r.string().map(drop),
-        Blob => r.bytes().map(drop),
     })
 }
 
@@ -208,19 +203,6 @@ fn alter_client_quotas(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     to.each(entities, |to, entity| {
         let out = to.code_and_message();
         out.array(entity, |out, (kind, name)| out.string(&kind).nullable_string(name.as_deref()))
-    });
-    Ok(())
-}
-
-fn alter_user_scram_credentials(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    let mut users = r.array(|r| key(r.string()?, r, &[I8]))?;
-    users.extend(r.array(|r| key(r.string()?, r, &[I8, I32, Blob, Blob]))?);
-    users.sort_unstable();
-    users.dedup();
-    to.out.throttle(0);
-    to.each(users, |to, user| {
-        to.out.string(&user);
-        to.code_and_message()
     });
     Ok(())
 }

@@ -57,7 +57,7 @@ bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- if and (hasSuffix "ssl" $protocol) (not (include "proglog.tlsSecret" $)) -}}
 {{- fail (printf "%s: %s needs tls.secret or tls.issuer" $name $protocol) -}}
 {{- end -}}
-{{- if and (hasPrefix "sasl" $protocol) (not (or $.Values.auth.usersSecret $.Values.auth.tokenSecret $.Values.auth.tokenKeysUrl)) -}}
+{{- if and (hasPrefix "sasl" $protocol) (not (or $.Values.auth.usersSecret $.Values.auth.tokenSecret $.Values.auth.tokenKeysUrl $.Values.auth.storedAccess)) -}}
 {{- fail (printf "%s: %s needs auth.usersSecret, auth.tokenSecret or auth.tokenKeysUrl" $name $protocol) -}}
 {{- end -}}
 {{- end -}}

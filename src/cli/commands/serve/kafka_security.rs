@@ -17,7 +17,10 @@ impl ListenerSecurity<'_> {
     pub(super) fn check_offered(&self) -> Result<(), Failure> {
         let needed = if self.protocol.has_tls() && !self.server.has_tls() {
             "--tls-cert and --tls-key"
-        } else if self.protocol.has_sasl() && !self.server.has_logins() {
+        } else if self.protocol.has_sasl()
+            && !self.server.has_logins()
+            && !self.server.stored_access
+        {
             "--users-file or --token-key"
         } else {
             return Ok(());

@@ -2,7 +2,7 @@
 
 use super::{
     acls, cluster, configs, consumer_groups, delete_records, fetch, group_admin, list_offsets,
-    membership, metadata, offsets, reassignments, topics, transaction_admin, transactions,
+    membership, metadata, offsets, reassignments, topics, transaction_admin, transactions, users,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::fetch_session::FetchSession;
@@ -88,6 +88,9 @@ pub(in crate::server::kafka) async fn respond(
             reassignments::reassign(call, topics, out).await
         }
         Other::ListPartitionReassignments => reassignments::list(out),
+        Other::DescribeClientQuotas => users::describe_quotas(call, out),
+        Other::DescribeUsers(names) => users::describe(call, &names, out).await,
+        Other::AlterUsers(changes) => users::alter(call, &changes, out).await,
         Other::DescribeCluster { with_operations, endpoint_type } => {
             cluster::describe(call, with_operations, endpoint_type, out)
         }

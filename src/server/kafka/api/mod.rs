@@ -24,6 +24,7 @@ mod topic_ids;
 mod topics;
 mod transaction_admin;
 mod transactions;
+mod users;
 mod versions;
 
 pub(super) use dispatch::respond;

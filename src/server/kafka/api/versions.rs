@@ -1,6 +1,7 @@
 //! ApiVersions: which APIs a client is offered.
 
-use super::acls;
+use super::{acls, users};
+use crate::server::admission::Admission;
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{NONE, UNSUPPORTED_VERSION};
 use crate::wire::kafka::request::Software;
@@ -12,11 +13,15 @@ pub(in crate::server::kafka) fn versions(
     version: i16,
     software: &Software,
     protocol: u32,
-    has_only_policy_file: bool,
+    admission: &Admission,
     out: &mut Writer,
 ) {
     out.error(if version == out.version { NONE } else { UNSUPPORTED_VERSION });
-    let apis = ApiKey::ALL.iter().filter(|api| !has_only_policy_file || !acls::APIS.contains(api));
+    let needs_stored_access = |api: &ApiKey| {
+        users::APIS.contains(api) || (admission.has_acl() && acls::APIS.contains(api))
+    };
+    let apis =
+        ApiKey::ALL.iter().filter(|api| admission.has_stored_access() || !needs_stored_access(api));
     let mut offered =
         Vec::from_iter(apis.filter_map(|api| Some((api.number(), api.versions_in(protocol)?))));
     // With `group.protocol=consumer`, librdkafka waits silently for a broker that lists this API, but fails when its

@@ -140,7 +140,17 @@ fn largest(api: ApiKey) -> (Writer, Size) {
                 body.raw(b"\xb1\xea\x01").raw(format!("{number:x<30000}").as_bytes()).raw(&[1, 0]);
             }
         }
+        // So has this one. The body deletes the credentials of ten users with such names.
+        ApiKey::AlterUserScramCredentials => {
+            body.i8(0).i8(11);
+            for number in 0..10 {
+                body.raw(b"\xb1\xea\x01").raw(format!("{number:x<30000}").as_bytes()).raw(&[1, 0]);
+            }
+            body.i8(1);
+        }
         ApiKey::FindCoordinator
+        | ApiKey::DescribeClientQuotas
+        | ApiKey::DescribeUserScramCredentials
         | ApiKey::DescribeAcls
         | ApiKey::CreateAcls
         | ApiKey::DeleteAcls
