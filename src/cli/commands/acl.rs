@@ -1,4 +1,9 @@
-//! `proglog acl`: evaluates an ACL without a server.
+//! `proglog acl`: evaluates an ACL without a server, and moves stored rules.
+
+mod broker_args;
+mod export;
+mod import;
+mod rule_line;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -17,7 +22,8 @@ use crate::security::{
 const EXAMPLES: &str = "\
 Examples:
   proglog acl check root '*' produce --acl-policy-file policy.csv
-  proglog acl check root mylog admin --acl-policy-file policy.csv --acl-model-file model.conf";
+  proglog acl check root mylog admin --acl-policy-file policy.csv --acl-model-file model.conf
+  proglog acl export --kafka kafka-1:9092 > acls.jsonl";
 
 const DETAILS: &str = "\
 Evaluates the ACL as a server does: a request is allowed if a rule allows it for this log or for `*`. Use it
@@ -33,7 +39,7 @@ Examples:
   proglog acl check root '*' produce --acl-policy-file policy.csv
   proglog acl check root mylog admin --acl-policy-file policy.csv && echo yes";
 
-/// Check permissions in an access control list (ACL)
+/// Check an access control list (ACL), or export and import rules
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct AclArgs {
@@ -44,6 +50,8 @@ pub(crate) struct AclArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum AclCommand {
     Check(CheckArgs),
+    Export(export::ExportArgs),
+    Import(import::ImportArgs),
 }
 
 /// The ACL's files.
@@ -82,9 +90,16 @@ struct CheckArgs {
     files: AclFileArgs,
 }
 
-/// Prints the ACL's decision.
 pub(crate) fn run(args: AclArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
-    let AclCommand::Check(mut args) = args.command;
+    match args.command {
+        AclCommand::Check(args) => check(args, context, out),
+        AclCommand::Export(args) => export::run(&args, context, out),
+        AclCommand::Import(args) => import::run(&args, context, out),
+    }
+}
+
+/// Prints the ACL's decision.
+fn check(mut args: CheckArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     args.object = object_of(&args.object, &args.log_name).to_owned();
     let config = AccessListConfig {
         policy_file: args.files.acl_policy_file.clone(),

@@ -17,7 +17,9 @@ use super::error::{KafkaError, KafkaErrorKind};
 use super::reading::{Delivery, Reading};
 use super::topics::Each;
 use super::types::{Cluster, Groups, Offsets, PartitionId, PartitionRange, Setting, Topic};
-use super::{groups, topics};
+use super::{access, groups, topics};
+use crate::log::access::AclRule;
+use crate::wire::kafka::acls::AclBinding;
 
 /// How often a call looks whether it should stop.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -67,6 +69,21 @@ impl KafkaClient {
     /// All groups that the user may see, with their members and committed offsets.
     pub(crate) fn groups(&self) -> Result<Groups, KafkaError> {
         self.call(|| groups::groups(&self.brokers), |_| Vec::new())
+    }
+
+    /// All ACL rules, as the broker lists them.
+    pub(crate) fn rules(&self) -> Result<Vec<AclBinding>, KafkaError> {
+        self.call(|| access::rules(&self.brokers), |_| Vec::new())
+    }
+
+    /// The names of all users with SCRAM credentials.
+    pub(crate) fn users(&self) -> Result<Vec<String>, KafkaError> {
+        self.call(|| access::users(&self.brokers), |_| Vec::new())
+    }
+
+    /// Adds ACL rules, in one request.
+    pub(crate) fn add_rules(&self, rules: &[AclRule]) -> Result<(), KafkaError> {
+        self.call(|| access::add_rules(&self.brokers, rules), |_| Vec::new())
     }
 
     /// Begins to read the committed records of these ranges.

@@ -15,6 +15,7 @@ use tokio_rustls::TlsConnector;
 use super::config::{Address, KafkaConfig};
 use super::error::{KafkaError, KafkaErrorKind, bad_config, check_code};
 use crate::net::{self, Transport};
+use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::queries::session::ApiVersions;
 use crate::wire::kafka::queries::{Query, decode_response, encode_request};
 
@@ -69,7 +70,12 @@ impl Connection {
             offered.and_then(|(_, offered)| query.versions().rfind(|it| offered.contains(it)));
         let version = version.ok_or_else(|| {
             let message = format!("{} offers no known version of {}", self.address, Q::NAME);
-            let hint = "name a broker of Kafka 2.1 or later, and not a controller";
+            let hint = match ApiKey::from_number(Q::KEY) {
+                Some(ApiKey::DescribeAcls | ApiKey::CreateAcls) => {
+                    "name a broker of Kafka 2.1 or later, or a proglog that has --stored-access"
+                }
+                _ => "name a broker of Kafka 2.1 or later, and not a controller",
+            };
             KafkaErrorKind::Protocol.because(message).hint(hint)
         })?;
         self.exchange(query, version).await

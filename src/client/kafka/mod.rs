@@ -9,16 +9,17 @@
 //! - `properties`, `config`, `certificates`: the properties file of Kafka's tools or of kcat
 //! - `connection`, `login`, `token_command`: one connection to one broker
 //! - `brokers`, `layout`, `retries`: the connections to a cluster, the leaders of partitions, and when to try again
-//! - `topics`, `groups`, `reading`: the operations
+//! - `topics`, `groups`, `reading`, `access`: the operations
 //! - `calls`: their blocking form
 //!
 //! Invariants
-//! - The client only reads. It joins no group, and sends no request that could create a topic. That rules out even
-//!   FindCoordinator, which creates `__consumer_offsets`.
+//! - The client only reads, unless it is told to add ACL rules. It joins no group, and sends no request that could
+//!   create a topic. That rules out even FindCoordinator, which creates `__consumer_offsets`.
 //! - A denied or failed request is an error, and never an empty result.
 //! - No message and no `Debug` output holds a password, a token or a key.
 //! - The memory for records doesn't depend on the number of partitions or brokers.
 
+mod access;
 mod brokers;
 mod calls;
 mod certificates;

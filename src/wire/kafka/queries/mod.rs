@@ -9,5 +9,6 @@ pub(crate) mod partitions;
 mod query;
 pub(crate) mod session;
 pub(crate) mod topics;
+pub(crate) mod users;
 
 pub(crate) use query::{Query, decode_response, encode_request};

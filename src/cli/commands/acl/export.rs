@@ -1,0 +1,69 @@
+//! `proglog acl export`: prints the rules of Apache Kafka, or those that proglog has stored.
+
+use std::io::Write;
+
+use clap::Args;
+
+use super::broker_args::{BrokerArgs, failed};
+use super::rule_line::RuleLine;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::print_json;
+use crate::text::words::named_up_to;
+
+const DETAILS: &str = "\
+Prints one line of JSON for each rule, with the deny rules first. It needs `Describe` on the cluster, or `admin`
+on `*` in proglog's policy file. The rules of that file aren't printed.
+
+No API reveals a password, so a note names the users who will need one.
+
+Examples:
+  proglog acl export --kafka kafka-1:9092 --kafka-config admin.properties > acls.jsonl";
+
+/// Print the ACL rules of Apache Kafka, or those that a server has stored
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(super) struct ExportArgs {
+    #[command(flatten)]
+    broker: BrokerArgs,
+}
+
+pub(super) fn run(
+    args: &ExportArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let client = args.broker.client(context)?;
+    let mut lines = Vec::new();
+    for rule in client.rules().map_err(failed)? {
+        let line = RuleLine::of(&rule).ok_or_else(|| {
+            let message = format!("the server has a kind of rule that proglog lacks: {rule:?}");
+            Failure::new(Exit::Failed, "kafka_protocol", message)
+        })?;
+        if let Err(reason) = rule.to_rule() {
+            let principal = &rule.principal;
+            tracing::warn!(
+                "an import will reject a rule for {principal} on {}: {reason}",
+                rule.name
+            );
+        }
+        lines.push(line);
+    }
+
+    // With the deny rules first, a file that is cut short allows nothing that the whole one denies.
+    lines.sort_by(|one, other| (!one.is_deny(), one).cmp(&(!other.is_deny(), other)));
+    lines.iter().try_for_each(|line| print_json(out, line))?;
+
+    match client.users() {
+        Ok(mut names) => {
+            names.sort();
+            if let Some(users) = named_up_to("user", &names, usize::MAX) {
+                context
+                    .note(&format!("passwords can't be exported: set them anew for the {users}"));
+            }
+        }
+        Err(error) => context.note(&format!("the users with passwords can't be listed: {error}")),
+    }
+    Ok(Exit::Done)
+}
