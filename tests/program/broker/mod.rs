@@ -27,6 +27,7 @@
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
 //! - `unsupported`: Kafka's APIs that aren't offered, and its internal topics
 //! - `logins`: SCRAM, PLAIN, lifetimes, and the connections of a removed user
+//! - `stored_users`: Kafka's APIs for users, their logins in every interface, and `acl export` and `acl import`
 //! - `requests`: every version of every API, truncated, and with lengths that lie
 //! - `fetches`: what a connection keeps between its fetches is never stale
 //! - `fetch_sessions`: incremental fetches beside full ones; lost sessions, their memory, turns and the ACL
@@ -79,6 +80,7 @@ mod size_limits;
 mod sizes;
 mod stored_batches;
 mod stored_fetches;
+mod stored_users;
 pub(crate) mod support;
 mod times;
 mod transaction_kills;

@@ -109,6 +109,9 @@ pub(crate) mod code {
     pub(crate) const INVALID_RECORD: i16 = 87;
     pub(crate) const UNSTABLE_OFFSET_COMMIT: i16 = 88;
     pub(crate) const PRODUCER_FENCED: i16 = 90;
+    pub(crate) const RESOURCE_NOT_FOUND: i16 = 91;
+    pub(crate) const DUPLICATE_RESOURCE: i16 = 92;
+    pub(crate) const UNACCEPTABLE_CREDENTIAL: i16 = 93;
     pub(crate) const UNKNOWN_TOPIC_ID: i16 = 100;
     pub(crate) const TRANSACTIONAL_ID_NOT_FOUND: i16 = 105;
     pub(crate) const FENCED_MEMBER_EPOCH: i16 = 110;
