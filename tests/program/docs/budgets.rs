@@ -12,7 +12,7 @@ use crate::docs::page::Page;
 const BUDGETS: &[(&str, usize)] = &[
     // Lists every page and every subcommand.
     ("README.md", 1100),
-    ("access-lists.md", 1370),
+    ("access-lists.md", 1250),
     ("backup.md", 2450),
     ("bucket.md", 3200),
     ("cluster.md", 3450),
@@ -21,8 +21,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("embedding.md", 900),
     ("grpc.md", 900),
     ("http.md", 1600),
-    ("kafka-differences.md", 2450),
-    ("kafka.md", 2050),
+    ("kafka-differences.md", 2370),
+    ("kafka.md", 2000),
     ("kubernetes.md", 3350),
     // Its limits say how many logs stay open, and how much of the disk they reserve.
     ("logs.md", 1560),
@@ -36,7 +36,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("retention.md", 830),
     ("retries.md", 900),
     ("search.md", 1850),
-    ("security.md", 2520),
+    ("security.md", 2320),
+    ("stored-access.md", 650),
     ("test-against.md", 800),
     ("timestamps.md", 350),
     ("topics.md", 2400),
