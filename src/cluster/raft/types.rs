@@ -27,7 +27,7 @@ openraft::declare_raft_types!(
 );
 
 /// The application data of an entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Data {
     Entry(EntryKind, Bytes),
     /// Stands for data that is left in the WAL, because openraft needs only the entry's ID, or because it is damaged.
@@ -41,6 +41,13 @@ impl fmt::Display for Data {
             Data::Entry(kind, bytes) => write!(f, "{kind:?} of {} bytes", bytes.len()),
             Data::Unread => write!(f, "an unread entry"),
         }
+    }
+}
+
+/// Leaves the bytes out, because openraft may log an entry, and those may hold a user's credential.
+impl fmt::Debug for Data {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
