@@ -236,8 +236,8 @@ impl<'a> BackupPass<'a> {
 
         let has_transactions = cut.as_ref().is_some_and(Cut::has_transactions);
         let shows_notes = is_first && is_first_attempt;
-        if has_transactions && shows_notes {
-            self.note_left_out(&excluded);
+        if shows_notes && let Some(cut) = &cut {
+            self.note_omissions(cut, &excluded);
         }
 
         let names = Vec::from_iter(logs.iter().map(|log| log.name.clone()));

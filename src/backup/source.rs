@@ -86,6 +86,8 @@ pub(crate) struct Cut {
     pub(super) ids: Option<KeptIds>,
     /// `None` unless the source's packs have counts.
     pub(super) baselines: Option<Baselines>,
+    /// Whether the source has stored ACL rules or users. They are never copied.
+    pub(super) has_stored_access: bool,
 }
 
 impl Cut {
@@ -93,8 +95,10 @@ impl Cut {
         logs: Vec<(LogEntry, Offset)>,
         ids: Option<KeptIds>,
         baselines: Option<Baselines>,
+        has_stored_access: bool,
     ) -> Cut {
-        Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect(), ids, baselines }
+        let logs = logs.into_iter().map(|log| (log.0.id, log)).collect();
+        Cut { logs, ids, baselines, has_stored_access }
     }
 
     /// The cut of a directory. `refreshed` returns a reader of a log as it is now.
@@ -116,7 +120,9 @@ impl Cut {
         let stable = StableOffsets::read(logs, stable_offset);
         let catalog = reader.load()?;
         let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
-        Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog)), catalog.baselines_for_copies()))
+        let ids = Some(KeptIds::of(&catalog));
+        let has_stored_access = !catalog.access().is_empty();
+        Ok(Cut::new(logs.collect(), ids, catalog.baselines_for_copies(), has_stored_access))
     }
 
     /// The same cut, as if no records of these logs had been deleted.

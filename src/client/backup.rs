@@ -18,6 +18,7 @@ pub(crate) struct CatalogVersion {
     pub(crate) logs: Vec<(LogEntry, Offset)>,
     pub(crate) ids: Option<KeptIds>,
     pub(crate) baselines: Option<Baselines>,
+    pub(crate) has_stored_access: bool,
 }
 
 impl Client {
@@ -64,13 +65,14 @@ impl Client {
             baselines.get_or_insert_default().add_all(&of_log);
         }
 
+        let has_stored_access = logs.iter().any(|log| log.has_stored_access);
         let logs: Option<_> = logs.into_iter().map(parse).collect();
         let logs = logs.ok_or_else(|| invalid("log"))?;
         if pages.is_empty() {
-            return Ok(CatalogVersion { logs, ids: None, baselines });
+            return Ok(CatalogVersion { logs, ids: None, baselines, has_stored_access });
         }
         let ids = parse_ids(pages).ok_or_else(|| invalid("transactional id"))?;
-        Ok(CatalogVersion { logs, ids: Some(ids), baselines })
+        Ok(CatalogVersion { logs, ids: Some(ids), baselines, has_stored_access })
     }
 
     /// The logs that the caller may consume, without their offsets. Unlike [`Client::list_logs`], this also works if

@@ -21,6 +21,10 @@ pub(crate) struct BucketStatus {
     pub(crate) fenced: bool,
     /// Whether the server evicts records.
     pub(crate) evicts: bool,
+    /// Whether the server has stored ACL rules or users, which the bucket never gets. Left out if it has none.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub(crate) omits_stored_access: bool,
     /// What is wrong, for people.
     pub(crate) problems: Vec<String>,
 }

@@ -258,7 +258,8 @@ no_limits! {
     TakeOverPreview, TruncateLogRequest, TruncateLogResponse
 }
 no_limits! {
-    extended: CatalogPart, CheckRestoreResponse, ConsumeBatchResponse, CreateLogRequest, CreateTopicRequest, GetCatalogRequest,
+    extended: BucketStatus,
+    CatalogPart, CheckRestoreResponse, ConsumeBatchResponse, CreateLogRequest, CreateTopicRequest, GetCatalogRequest,
     GetHealthResponse, GetLogResponse, Group, ListCursorsResponse, ListLogsResponse, ListTopicsResponse, LogSummary,
     ProduceBatchResponse, ReadFramesRequest, ReadFramesResponse, SetCursorsResponse, Topic
 }

@@ -143,8 +143,21 @@ impl BackupPass<'_> {
         }
     }
 
+    /// Says what the source has that the copy doesn't get.
+    pub(super) fn note_omissions(&self, cut: &Cut, excluded: &[LogEntry]) {
+        if cut.has_transactions() {
+            self.note_left_out(excluded);
+        }
+        if cut.has_stored_access {
+            self.observer.note(
+                "the source's stored ACL rules and users aren't copied: `proglog acl export` saves the rules, and \
+                 passwords have to be set again after a restore",
+            );
+        }
+    }
+
     /// Says that the logs which `--log` or `--exclude` leave out aren't part of the cut.
-    pub(super) fn note_left_out(&self, excluded: &[LogEntry]) {
+    fn note_left_out(&self, excluded: &[LogEntry]) {
         let names = excluded.iter().take(MAX_NAMED_LOGS).map(|log| log.name.to_string());
         let mut names = Vec::from_iter(names);
         if excluded.len() > MAX_NAMED_LOGS {

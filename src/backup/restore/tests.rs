@@ -191,6 +191,7 @@ impl Server for Fake {
                 logs: vec![(self.live()?.entry(), Offset(0))],
                 ids: None,
                 baselines: None,
+                has_stored_access: false,
             })
         })
     }

@@ -69,7 +69,12 @@ impl Source for Target {
                 .map_err(of_directory),
             #[cfg(feature = "program")]
             Target::Server(server) => match server.call(server.client.catalog(only)) {
-                Ok(catalog) => Ok(Some(Cut::new(catalog.logs, catalog.ids, catalog.baselines))),
+                Ok(catalog) => Ok(Some(Cut::new(
+                    catalog.logs,
+                    catalog.ids,
+                    catalog.baselines,
+                    catalog.has_stored_access,
+                ))),
                 Err(failure) if failure.code == "upgrade_needed" => Ok(None),
                 Err(failure) => Err(failure.into()),
             },

@@ -46,6 +46,7 @@ pub(super) async fn catalog(
             && caller.may(name, Need::InFile(Action::Consume))
     };
     let baselines = catalog.baselines_for_copies();
+    let has_stored_access = !catalog.access().is_empty();
     let mut last = None;
     let logs = iter::from_fn(move || {
         let log = catalog.logs_after(last.as_ref()).find(|log| is_wanted(&log.name))?.clone();
@@ -54,6 +55,7 @@ pub(super) async fn catalog(
     });
     let parts =
         logs.flat_map(move |log| parts(stable.of(&log), log, baselines.as_ref(), with_summaries));
+    let parts = parts.map(move |part| extended::CatalogPart { has_stored_access, ..part });
     Ok(Box::pin(stream::iter(parts.chain(ids.into_iter().flatten()).map(Ok))))
 }
 
@@ -76,6 +78,7 @@ fn parts(
         n_aborts: numbers.n_aborts(),
         cursors: Vec::new(),
         transactional_ids: None,
+        has_stored_access: false,
         baselines: baselines.map(|all| all.of_one(log.id).encode().into()),
         summary: with_summary.then(|| LogSummary::of(&log, &[], None).into()),
     });

@@ -40,9 +40,10 @@ pub(super) fn status(
         ("eviction", if status.evicts { "on" } else { "off" }.to_owned()),
     ];
 
-    for (name, value) in
-        rows.into_iter().chain(status.problems.iter().map(|it| ("problem", it.clone())))
-    {
+    let omitted = "the stored ACL rules and users; `proglog acl export` saves the rules";
+    let omitted = status.omits_stored_access.then(|| ("left out", omitted.to_owned()));
+    let problems = status.problems.iter().map(|it| ("problem", it.clone()));
+    for (name, value) in rows.into_iter().chain(omitted).chain(problems) {
         writeln!(out, "{:11}{}", format!("{name}:"), printable(&context.complete(&value)))?;
     }
     out.flush().map(|()| exit)

@@ -14,7 +14,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, quoted};
 use crate::cluster::{Peer, StoppedServer, parse_name};
-use crate::log::LogError;
+use crate::log::{CatalogReader, LogError, StoredFeature};
 
 const DETAILS: &str = "\
 Without --accept-loss --yes it only shows what the node has. Inspect all surviving nodes, and choose the one whose
@@ -77,6 +77,13 @@ pub(super) fn run(
         false => None,
     };
     let recovered = recovered.transpose().map_err(|error| explain(&error, dir))?;
+
+    if CatalogReader::open(dir)?.load()?.uses(StoredFeature::Access) {
+        tracing::warn!(
+            "a new cluster keeps this node's stored ACL rules and users. If the node has missed a change, a deleted \
+             rule or user or an old password is back, or a deny rule is missing: check them before clients connect"
+        );
+    }
 
     if context.is_json() {
         print_json(out, &to_json(&found, recovered.as_ref()))?;

@@ -29,6 +29,7 @@ pub(crate) async fn serve_bucket_request(
     }
     let mut status = served.status().ok_or(LogError::NoLeader)?;
     status.problems.extend(changed_url::problem(backend));
+    status.omits_stored_access = backend.cached_catalog().is_some_and(|it| !it.access().is_empty());
     Ok(status)
 }
 

@@ -1,7 +1,7 @@
 //! Converts the status of a bucket to and from its protobuf message.
 
 use crate::text::bucket_status::BucketStatus;
-use crate::wire::v1;
+use crate::wire::extended;
 
 /// Both types have the same fields, so one list serves both directions.
 macro_rules! convert {
@@ -17,6 +17,7 @@ macro_rules! convert {
                     stored_bytes: status.stored_bytes,
                     fenced: status.fenced,
                     evicts: status.evicts,
+                    omits_stored_access: status.omits_stored_access,
                     problems: status.problems,
                 }
             }
@@ -24,5 +25,5 @@ macro_rules! convert {
     };
 }
 
-convert!(BucketStatus => v1::BucketStatus);
-convert!(v1::BucketStatus => BucketStatus);
+convert!(BucketStatus => extended::BucketStatus);
+convert!(extended::BucketStatus => BucketStatus);
