@@ -1,5 +1,5 @@
-//! The bytes of stored batches in a segment and in a pack, of their expansions, of the catalog's mark, and of
-//! the counts and baselines that keep their copies within size limits.
+//! The bytes of stored batches in a segment and in a pack, of their expansions, of the catalog's mark, of
+//! the counts and baselines that keep their copies within size limits, and of stored ACL rules and users.
 //!
 //! Other versions of the codecs may compress differently, so the golden log is only read. `PROGLOG_BLESS=1` writes it.
 
@@ -8,6 +8,10 @@ use std::path::PathBuf;
 
 use super::*;
 use crate::log::base::format::pack::{HEAD_BYTES, PackHead, split_frame};
+use crate::log::catalog::access::tests::rule;
+use crate::log::catalog::access::{
+    AccessEdit, AclRule, Permission, StoredCredential, StoredUser, UserId,
+};
 use crate::log::catalog::{Baseline, Baselines, Catalog, Checkpoint, Edit, codec, tail};
 use crate::log::node::replica::{Command, Round};
 use crate::log::node::wal::Boundary;
@@ -109,6 +113,34 @@ fn baselines_are_written_and_read_as_ever() {
         Edit::SetBaselines(baselines.clone()),
         Command::SetBaselines(baselines),
     );
+}
+
+#[test]
+fn rules_and_users_are_written_and_read_as_ever() {
+    let credential = |n_bytes: u8| StoredCredential {
+        iterations: 4096,
+        salt: b"salt".to_vec(),
+        stored_key: vec![1; n_bytes.into()],
+        server_key: vec![2; n_bytes.into()],
+    };
+    let user = StoredUser {
+        id: UserId([7; 16]),
+        sha256: Some(credential(32)),
+        sha512: Some(credential(64)),
+    };
+    let denied = AclRule {
+        host: "127.0.0.1".to_owned(),
+        permission: Permission::Deny,
+        ..rule("shop.pay", "User:*")
+    };
+    let edits = vec![
+        AccessEdit::AddRule(rule("shop.", "User:ann")),
+        AccessEdit::AddRule(denied),
+        AccessEdit::DeleteRule(rule("*", "User:bob")),
+        AccessEdit::SetUser("ann".to_owned(), Some(user)),
+        AccessEdit::SetUser("bob".to_owned(), None),
+    ];
+    compare_everywhere("access", Edit::Access(edits.clone()), Command::Access(edits));
 }
 
 #[test]
