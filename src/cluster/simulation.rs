@@ -19,9 +19,15 @@ use super::runtime::machine::{Listener, now_us, spawn_blocking};
 pub use super::runtime::simulated_machine::Machine;
 pub use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::bucket::{Restore, Scope};
+use crate::log::access::{
+    AccessChange, AccessOutcome, AclFilter, AclRule, Operation, PatternFilter, PatternType,
+    Permission, ResourceType, ScramMechanism, StoredCredential, UserChange, UserId, WILDCARD,
+};
 use crate::log::fs::FileSystem;
 use crate::log::node::replica::{Replica, ReplicaConfig};
 use crate::log::{Log, LogError, LogId, Offset, PackOptions, Packed};
+use crate::security::AccessTrust;
+use crate::service::audit::Actor;
 use crate::service::{BucketAction, BucketSettings, ServedBucket, ServiceError};
 
 /// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
@@ -121,6 +127,7 @@ fn limits() -> NodeLimits {
         wal_bytes: Some(32 << 10),
         max_open_logs: 8,
         min_compressed_bytes: 400,
+        has_stored_access: true,
         ..NodeLimits::default()
     }
 }
@@ -193,6 +200,94 @@ fn read_replica<T>(
     read: impl FnOnce(&Log) -> T,
 ) -> Result<Option<T>, LogError> {
     replica.log(id).map(|log| replica.with_log(&log, |open| Ok(read(open)))).transpose()
+}
+
+/// The indexes of the last entry that a node has purged from its WAL, and of the last one that it has applied.
+#[must_use]
+pub fn purged_and_applied(logs: &ClusterLogSet) -> (Option<u64>, Option<u64>) {
+    let consensus = &logs.0.member.consensus;
+    let purged = consensus.wal().boundary().last;
+    (purged.map(|id| id.index), consensus.replica().applied().map(|id| id.index))
+}
+
+/// The stored rules and users, as the guard of a node gets them.
+pub struct StoredRights {
+    logs: ClusterLogSet,
+    trust: AccessTrust,
+}
+
+impl StoredRights {
+    /// Begins to renew the node's trust, as `serve --stored-access` does.
+    #[must_use]
+    pub fn connect(logs: ClusterLogSet) -> StoredRights {
+        let trust = AccessTrust::default();
+        logs.service().connect_access(&trust);
+        StoredRights { logs, trust }
+    }
+
+    /// The topics of the rules and then the names of the users; `None` without trust.
+    #[must_use]
+    pub fn names(&self) -> Option<Vec<String>> {
+        let access = self.trust.current()?;
+        let topics = access.rules().map(|rule| rule.name.clone());
+        Some(topics.chain(access.users().map(|(name, _)| name.to_owned())).collect())
+    }
+
+    /// Stores a rule for the topic of this name, and a user of this name. Returns `false` if that is rejected.
+    ///
+    /// # Errors
+    /// The errors of any change.
+    pub async fn grant(&self, name: &str) -> Result<bool, ServiceError> {
+        let rule = AclRule {
+            resource: ResourceType::Topic,
+            pattern: PatternType::Literal,
+            name: name.to_owned(),
+            principal: format!("User:{name}"),
+            host: WILDCARD.to_owned(),
+            operation: Operation::Read,
+            permission: Permission::Allow,
+        };
+        let key = vec![0; ScramMechanism::Sha256.key_bytes()];
+        let credential = StoredCredential {
+            iterations: 4096,
+            salt: vec![0],
+            stored_key: key.clone(),
+            server_key: key,
+        };
+        self.change(AccessChange::AddRules(vec![rule]), name, Some(credential)).await
+    }
+
+    /// Undoes [`StoredRights::grant`].
+    ///
+    /// # Errors
+    /// The errors of any change.
+    pub async fn revoke(&self, name: &str) -> Result<bool, ServiceError> {
+        let filter = AclFilter {
+            resource: None,
+            pattern: PatternFilter::Any,
+            name: Some(name.to_owned()),
+            principal: None,
+            host: None,
+            operation: None,
+            permission: None,
+        };
+        self.change(AccessChange::DeleteRules(vec![filter]), name, None).await
+    }
+
+    async fn change(
+        &self,
+        of_rules: AccessChange,
+        user: &str,
+        credential: Option<StoredCredential>,
+    ) -> Result<bool, ServiceError> {
+        let credentials = vec![(ScramMechanism::Sha256, credential)];
+        let of_user = UserChange { name: user.to_owned(), new_id: UserId([0; 16]), credentials };
+        let mut outcomes = Vec::new();
+        for change in [of_rules, AccessChange::AlterUsers(vec![of_user])] {
+            outcomes.extend(self.logs.service().change_access(&Actor::default(), change).await?);
+        }
+        Ok(!outcomes.iter().any(|outcome| matches!(outcome, AccessOutcome::Rejected(_))))
+    }
 }
 
 struct Filtered<F>(TcpListener, F);

@@ -8,6 +8,7 @@
 //! - `repairs`: nodes repair damaged segments from their peers
 //! - `restoring`: a topic is restored, with a fault during each request
 //! - `registry`: all nodes serve a schema registry
+//! - `access`: a revoked right ends on every node, whatever has happened to it
 //! - `bucket`: clusters that keep a backup in a faulty bucket, and evict their records
 //! - `standstills`: cases in which a cluster with a quorum might stand still, or diverge in silence
 //!
@@ -20,6 +21,7 @@
 //! For `random_faults` and `bucket::random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how
 //! many there are.
 
+mod access;
 mod bucket;
 mod calls;
 mod cases;

@@ -7,7 +7,7 @@ use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;
 use crate::{
-    bucket, cases, random_faults, registry, repairs, restoring, size_limits, standstills,
+    access, bucket, cases, random_faults, registry, repairs, restoring, size_limits, standstills,
     transacting,
 };
 
@@ -18,7 +18,7 @@ pub(crate) type Outcome = Result<String, String>;
 type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
-const SIMULATIONS: [(&str, Simulation); 36] = [
+const SIMULATIONS: [(&str, Simulation); 37] = [
     ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
@@ -37,6 +37,7 @@ const SIMULATIONS: [(&str, Simulation); 36] = [
     ("transactions", transacting::failovers_and_snapshots),
     ("restored topic", restoring::faults_at_each_step),
     ("schema registry", registry::changes_on_all_nodes),
+    ("revoked rights", access::revocations),
     ("repairs", repairs::cases::kinds_of_damage),
     ("repairs of compacted logs", repairs::cases::unequal_compaction),
     ("prevented repairs", repairs::cases::obstacles),

@@ -107,6 +107,12 @@ impl S3 {
         self.shared.objects.lock().expect("a lock").by_name.keys().cloned().collect()
     }
 
+    /// The bytes of all objects, one after the other.
+    pub(crate) fn contents(&self) -> Vec<u8> {
+        let objects = self.shared.objects.lock().expect("a lock");
+        objects.by_name.values().flat_map(|(_, content)| content).copied().collect()
+    }
+
     pub(crate) fn remove(&self, name: &str) {
         let removed = self.shared.objects.lock().expect("a lock").by_name.remove(name);
         assert!(removed.is_some(), "the bucket has no object {name}");

@@ -6,6 +6,7 @@
 //! - `full_groups`: whom a group rejects at its size limit
 //! - `commits`: who may commit, and what a commit stores
 //! - `administration`: groups on the command line, their permission, metrics and expiry
+//! - `acls`: Kafka's APIs for stored rules, their limits and conditions, and where no credential may appear
 //! - `audit`: the trace that removals leave in the server's log, through every interface
 //! - `restarts`: groups and offsets after a kill, a failover, and the return of a deposed coordinator
 //! - `replicated_transactions`: transactions through failovers, snapshots, damage and `cluster init`
@@ -43,6 +44,7 @@
 //! `layouts` has requests in the notation of `schema`, `wire` the connection for the crate, `fetcher` a consumer that
 //! decompresses, and `support` the broker and its consumers.
 
+mod acls;
 mod administration;
 mod audit;
 mod backups;
