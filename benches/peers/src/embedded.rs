@@ -8,7 +8,7 @@ mod redb;
 use std::fs;
 use std::path::Path;
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::Options;
 use crate::floor;
@@ -129,7 +129,11 @@ impl Work {
         if let Work::Append { batch, is_durable, n_threads } = self {
             let outcome = append(store, value, batch, n_threads, n_calls / n_threads);
             // Without a sync, calls say little about how long a record waits.
-            return Some(if is_durable { outcome } else { outcome.without_latencies() });
+            return Some(if is_durable {
+                outcome.without_cpu_times()
+            } else {
+                outcome.without_latencies()
+            });
         }
         let n_records = (n_calls / 100 * 100) as u64;
         let start = Instant::now();
@@ -187,7 +191,8 @@ fn append(
     n_each: usize,
 ) -> Outcome {
     let start = Instant::now();
-    let latencies = thread::scope(|scope| {
+    let cpu_before = cpu_time("self");
+    let (latencies, cpu_times): (Vec<_>, Vec<_>) = thread::scope(|scope| {
         let append = || {
             let values = vec![value; batch];
             let mut latencies = Vec::with_capacity(n_each);
@@ -198,12 +203,23 @@ fn append(
                 latencies.push(now - before);
                 before = now;
             }
-            latencies
+            (latencies, cpu_time("thread-self"))
         };
         let threads: Vec<_> = (0..n_threads).map(|_| scope.spawn(append)).collect();
-        threads.into_iter().flat_map(|thread| thread.join().expect("no panic")).collect()
+        threads.into_iter().map(|thread| thread.join().expect("no panic")).unzip()
     });
-    Outcome::of_calls(latencies, batch, start.elapsed())
+    let elapsed = start.elapsed();
+    let all_threads = cpu_time("self") - cpu_before;
+    Outcome::of_calls(latencies.concat(), batch, elapsed)
+        .with_cpu_times(cpu_times.iter().sum(), all_threads)
+}
+
+/// The processor time of this entry of `/proc`. The clocks of rustix are more exact, but crash under Valgrind.
+fn cpu_time(task: &str) -> Duration {
+    let stat = fs::read_to_string(format!("/proc/{task}/stat")).expect("Linux");
+    let (_, fields) = stat.rsplit_once(')').expect("a name");
+    let ticks = fields.split_whitespace().skip(11).take(2);
+    Duration::from_millis(10 * ticks.map(|it| it.parse::<u64>().expect("a number")).sum::<u64>())
 }
 
 /// The same numbers below `n_records` each time.

@@ -13,13 +13,22 @@ pub(crate) struct Outcome {
     latencies: Vec<Duration>,
     /// Seconds that a server spends in user mode for each record.
     pub(crate) user_time: f64,
+    /// Seconds of processor time for each record: of the threads that call a log, and of all threads.
+    pub(crate) cpu_times: Option<[f64; 2]>,
     pub(crate) profile: Option<Profile>,
 }
 
 impl Outcome {
     pub(crate) fn of_records(n_records: u64, elapsed: Duration) -> Outcome {
         let rate = n_records as f64 / elapsed.as_secs_f64();
-        Outcome { rate, n_records, latencies: Vec::new(), user_time: 0.0, profile: None }
+        Outcome {
+            rate,
+            n_records,
+            latencies: Vec::new(),
+            user_time: 0.0,
+            cpu_times: None,
+            profile: None,
+        }
     }
 
     /// The outcome of calls that took so long each, and `elapsed` together.
@@ -35,6 +44,15 @@ impl Outcome {
 
     pub(crate) fn without_latencies(self) -> Outcome {
         Outcome { latencies: Vec::new(), ..self }
+    }
+
+    pub(crate) fn without_cpu_times(self) -> Outcome {
+        Outcome { cpu_times: None, ..self }
+    }
+
+    pub(crate) fn with_cpu_times(self, callers: Duration, all: Duration) -> Outcome {
+        let each = |time: Duration| time.as_secs_f64() / self.n_records as f64;
+        Outcome { cpu_times: Some([each(callers), each(all)]), ..self }
     }
 
     pub(crate) fn with_user_time(self, time: Duration) -> Outcome {

@@ -65,6 +65,8 @@ impl Display for Tally {
 enum Measure {
     Rate,
     Quantile(f64),
+    /// One of [`Outcome::cpu_times`].
+    CpuTime(usize),
 }
 
 impl Measure {
@@ -73,6 +75,7 @@ impl Measure {
         let value = |outcome: &Outcome| match self {
             Measure::Rate => Some(outcome.rate),
             Measure::Quantile(share) => outcome.quantile(share).map(|time| time.as_secs_f64()),
+            Measure::CpuTime(which) => outcome.cpu_times.map(|times| times[which]),
         };
         outcomes.iter().filter_map(value).collect()
     }
@@ -81,7 +84,7 @@ impl Measure {
     fn ratio(self, value: f64, other: f64) -> f64 {
         match self {
             Measure::Rate => value / other,
-            Measure::Quantile(_) => other / value,
+            Measure::Quantile(_) | Measure::CpuTime(_) => other / value,
         }
     }
 
@@ -93,6 +96,7 @@ impl Measure {
             Measure::Rate => format!("{value:.0} /s"),
             Measure::Quantile(_) if value >= 1e-3 => format!("{:.2} ms", value * 1e3),
             Measure::Quantile(_) => format!("{:.0} µs", value * 1e6),
+            Measure::CpuTime(_) => format!("{:.0} ns", value * 1e9),
         }
     }
 }
@@ -118,6 +122,18 @@ impl Row {
             ["  99.9 % of them within", "", &tail.show(median(&tail.of(&self.file)))],
             tail,
             tally,
+        );
+        // These lines explain a rate, so they don't count.
+        let uncounted = &mut Tally::default();
+        self.print_line(
+            ["  processor time of the caller, a record", "", ""],
+            Measure::CpuTime(0),
+            uncounted,
+        );
+        self.print_line(
+            ["  with that of background threads", "", ""],
+            Measure::CpuTime(1),
+            uncounted,
         );
         self.print_user_time();
         for contender in self.peers.iter().chain([&self.ours]) {
