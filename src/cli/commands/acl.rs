@@ -8,6 +8,7 @@ mod rule_line;
 use std::io::Write;
 use std::path::PathBuf;
 
+use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -16,7 +17,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
 use crate::security::{
-    AccessList, AccessListConfig, Decision, PolicyAction, check_subject, object_of,
+    AccessList, AccessListConfig, AclLimits, Decision, PolicyAction, check_subject, object_of,
 };
 
 const EXAMPLES: &str = "\
@@ -32,6 +33,8 @@ to test a policy before a server uses it.
 Without --acl-model-file a rule is `p, SUBJECT, LOG, ACTION`, and it allows a request if all three are
 equal. A consumer group needs `consume` on `group:NAME`, and a transactional producer `produce` on
 `transaction:ID`.
+
+This reads only the files. They don't apply to stored users, and stored rules may allow more: `acl export` lists those.
 
 Exit codes: 0 allowed, 1 denied, 2 the model or the policy is invalid.
 
@@ -86,6 +89,10 @@ struct CheckArgs {
     #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
     log_name: String,
 
+    /// The server has --stored-access, so its model may have no deny rules
+    #[arg(long, env = "PROGLOG_STORED_ACCESS", value_parser = BoolishValueParser::new())]
+    stored_access: bool,
+
     #[command(flatten)]
     files: AclFileArgs,
 }
@@ -105,7 +112,8 @@ fn check(mut args: CheckArgs, context: &Context, out: &mut impl Write) -> anyhow
         policy_file: args.files.acl_policy_file.clone(),
         model_file: args.files.acl_model_file.clone(),
     };
-    let list = AccessList::open(config)
+    let limits = AclLimits { forbids_deny: args.stored_access, ..AclLimits::default() };
+    let list = AccessList::open_within(config, limits)
         .map_err(|error| Failure::new(Exit::Usage, "acl", error.to_string()))?;
     let decide = |action| list.decide_any(&args.subject, &args.object, action);
     let mut decision = decide(args.action);
@@ -136,7 +144,10 @@ impl CheckArgs {
                 let subject = &self.subject;
                 let action = self.action.as_str();
                 let object = &self.object;
-                format!("denied: no rule in {policy} allows {action} on {object} for {subject}")
+                let more = if self.stored_access { ", but a stored rule may" } else { "" };
+                format!(
+                    "denied: no rule in {policy} allows {action} on {object} for {subject}{more}"
+                )
             }
         }
     }
