@@ -31,9 +31,8 @@ pub(super) fn ways_to_meet(need: Need, on: Resource<'_>) -> &'static [Operations
         _ => false,
     };
     match need {
-        // Kafka can add a partition to a topic, but can't delete one.
-        Need::CreateTopic if is_further_partition => &[Own(&[Alter])],
-        Need::DeleteTopic if is_further_partition => &[],
+        // This isn't Kafka's growth of a topic: a single log has its own settings, and may leave a hole.
+        Need::CreateTopic | Need::DeleteTopic if is_further_partition => &[],
 
         Need::Append | Need::UseTransaction => &[Own(&[Write])],
         Need::Read | Need::SeeProducers | Need::UseGroup => &[Own(&[Read])],

@@ -14,7 +14,7 @@ use hyper::Request;
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
 use super::lease::{Lease, LeasedBody, RECHECK_INTERVAL, RejectionTrailers};
-use crate::log::{CatalogError, LogError, LogName, LogSettings, SettingsChange};
+use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogName, SettingsChange};
 use crate::security::{
     ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Identity, Login,
     LoginError, Resource, Session, Subject, Users, bearer_token,
@@ -372,23 +372,51 @@ impl Caller {
         Ok(())
     }
 
-    /// Checks what a new log needs, beyond [`Need::CreateTopic`] on its own name. A further partition may come with
-    /// settings, and it creates its topic if that doesn't exist.
-    pub(super) fn require_new_log(
+    /// Checks what deleting a topic needs, beyond [`Need::DeleteTopic`]. During a restore, it would cancel that.
+    pub(super) fn require_topic_deletion(
+        &self,
+        logs: &Logs,
+        topic: &LogName,
+    ) -> Result<(), AccessError> {
+        let is_plain = logs.backend.cached_catalog().is_none_or(|it| !it.is_restoring(topic));
+        if is_plain { Ok(()) } else { self.require(topic, Need::InFile(Action::Admin)) }
+    }
+
+    /// Checks what deleting one log needs, beyond [`Need::DeleteTopic`]. Kafka can delete only a whole topic.
+    pub(super) fn require_log_deletion(
         &self,
         logs: &Logs,
         log: &LogName,
-        settings: LogSettings,
     ) -> Result<(), AccessError> {
-        if log.partition_number() == 0 {
+        let catalog = logs.backend.cached_catalog().unwrap_or_default();
+        if catalog.topic(log).is_ok_and(|partitions| partitions.len() > 1) {
+            return self.require(log, Need::InFile(Action::Admin));
+        }
+        self.require_topic_deletion(logs, log)
+    }
+
+    /// Checks that a change of a group's offset in this log moves or deletes no plain cursor of the same name, unless
+    /// the caller may use cursors.
+    pub(super) fn require_cursor(&self, group: &str, log: &LogEntry) -> Result<(), AccessError> {
+        if log.cursor(group).is_none_or(|cursor| cursor.is_group) {
             return Ok(());
         }
-        let topic = log.topic_name();
-        if settings != LogSettings::default() {
-            self.require(&topic, Need::Configure)?;
-        }
-        let exists = logs.backend.cached_catalog().is_some_and(|it| it.topic(&topic).is_ok());
-        if exists { Ok(()) } else { self.require(&topic, Need::CreateTopic) }
+        // The request may not have named the log.
+        self.require(&log.name, Need::InFile(Action::Consume)).map_err(|_| {
+            let needed = "the permission `consume` in the policy file, since a plain cursor has the group's name";
+            AccessError::Denied { needed: needed.to_owned() }
+        })
+    }
+
+    /// Like [`Caller::require_cursor`], for all logs that `is_changed` accepts.
+    pub(super) fn require_cursors(
+        &self,
+        catalog: &Catalog,
+        group: &str,
+        is_changed: impl Fn(&LogName) -> bool,
+    ) -> Result<(), AccessError> {
+        let mut changed = catalog.logs_with_cursor(group).filter(|log| is_changed(&log.name));
+        changed.try_for_each(|log| self.require_cursor(group, log))
     }
 
     /// Checks a permission on the cluster, which is `*` in the policy file.

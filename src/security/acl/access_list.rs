@@ -142,8 +142,9 @@ impl FileSource for AclFiles {
         let policy = Policy::parse(&text.policy, &self.config.policy_file, &model)?;
         if self.limits.forbids_describe
             && !model.may_interpret(PolicyAction::Describe.as_str())
-            && let Some(rule) = policy.rule_with_describe(&model)
+            && let Some(index) = policy.rules_with_describe(&model).first()
         {
+            let (_, rule) = &policy.rules[*index];
             let reason = "older versions reject the action `describe`: remove this rule, or --compatible-with";
             let path = rule.file.clone();
             return Err(AccessListError::Policy { path, line: rule.line, reason: reason.into() });

@@ -3,7 +3,7 @@
 //! Casbin skips lines that it can't parse. Here each of them is an error. Otherwise a typo would go unnoticed until a
 //! caller is wrongly denied or allowed.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -85,11 +85,12 @@ impl Policy {
         Ok(policy)
     }
 
-    /// The first rule that names the action `describe`, alone or in a pattern.
-    pub(super) fn rule_with_describe(&self, model: &Model) -> Option<&Rule> {
-        let at = model.fields("p")?.iter().position(|name| *name == "act")?;
+    /// The indexes of the rules that name the action `describe`, alone or in a pattern.
+    pub(super) fn rules_with_describe(&self, model: &Model) -> BTreeSet<usize> {
+        let names = model.fields("p").unwrap_or_default();
+        let Some(at) = names.iter().position(|name| *name == "act") else { return BTreeSet::new() };
         let describe = PolicyAction::Describe.as_str();
-        self.rules.iter().find(|(fields, _)| fields[at].contains(describe)).map(|(_, rule)| &**rule)
+        (0..self.rules.len()).filter(|index| self.rules[*index].0[at].contains(describe)).collect()
     }
 }
 

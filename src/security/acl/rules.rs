@@ -1,5 +1,6 @@
 //! The rules of an ACL: a request is decided by their verdicts for its log and for `*`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -20,9 +21,9 @@ pub(in crate::security) struct Rules {
     effect: Effect,
     /// Where each rule stands in the policy file, in Casbin's order.
     rules: Vec<Arc<Rule>>,
-    /// Without a rule that names `describe`, nobody has that action. A pattern for all actions, or a model that ignores
-    /// them, would otherwise allow it where the policy denies all the others by name.
-    names_describe: bool,
+    /// Only these rules allow `describe`, because they name it. A pattern for all actions would otherwise allow it
+    /// where the policy denies all the others by name.
+    with_describe: BTreeSet<usize>,
 }
 
 /// Where verdicts come from.
@@ -50,7 +51,7 @@ impl Rules {
             |reason| AccessListError::Model { path: model_file.map(Path::to_owned), reason };
         let effect = model.effect;
         let is_built_in = model.is_built_in();
-        let names_describe = policy.rule_with_describe(&model).is_some();
+        let with_describe = policy.rules_with_describe(&model);
         let evaluator = Evaluator::new(model, &policy).map_err(error)?;
         // Only evaluating a matcher shows whether it can be evaluated.
         let trial = Request { subject: "somebody", object: ANY_LOG, action: PolicyAction::Produce };
@@ -61,7 +62,7 @@ impl Rules {
             Source::Casbin(Box::new(evaluator))
         };
         let rules = policy.rules.into_iter().map(|(_, rule)| rule).collect();
-        Ok(Rules { source, effect, rules, names_describe })
+        Ok(Rules { source, effect, rules, with_describe })
     }
 
     /// Decides whether `subject` may do this with the log of this name, and finds the rule that says so.
@@ -88,12 +89,18 @@ impl Rules {
         request: Request<'_>,
         ask: impl Fn(&Evaluator, Request<'_>) -> Verdict,
     ) -> Verdict {
-        if request.action == PolicyAction::Describe && !self.names_describe {
+        let is_describe = request.action == PolicyAction::Describe;
+        if is_describe && self.with_describe.is_empty() {
             return Verdict::NoRule;
         }
+        let names_action =
+            |index: u32| !is_describe || self.with_describe.contains(&(index as usize));
         let verdict_of = |request| match &self.source {
             Source::Index(index) => index.get(request).unwrap_or(Verdict::NoRule),
-            Source::Casbin(evaluator) => ask(evaluator, request),
+            Source::Casbin(evaluator) => match ask(evaluator, request) {
+                Verdict::AllowedBy(index) if !names_action(index) => Verdict::NoRule,
+                verdict => verdict,
+            },
         };
         let of_log = verdict_of(request);
         let is_final = match of_log {
@@ -198,11 +205,12 @@ mod tests {
     }
 
     #[test]
-    fn describe_counts_only_if_the_policy_names_it() {
+    fn describe_counts_only_if_the_rule_names_it() {
         let patterns = [("r.act == p.act", "regexMatch(r.act, p.act)")];
         let describes =
             |policy| rules(&patterns, policy).decide("bob", "x", PolicyAction::Describe).allowed;
         assert!(!describes("p, bob, *, .*"));
+        assert!(!describes("p, bob, *, .*\np, monitor, *, describe"));
         assert!(describes("p, bob, *, (describe|metrics)"));
     }
 

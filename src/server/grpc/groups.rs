@@ -1,5 +1,7 @@
 //! The methods of `log.v1.Logs` for consumer groups, with their permissions.
 
+use std::collections::BTreeSet;
+
 use tonic::{Request, Status};
 
 use super::status::{invalid, status};
@@ -68,6 +70,7 @@ pub(super) async fn reset(
             return Err(invalid("bad_group", "the reset has no target", hint));
         }
     };
+    require_for_plain_cursors(set(logs)?, &caller, &group, |log| topic.covers(log)).await?;
     let options = ResetOptions { to, partition, dry_run, force };
     let reset = set(logs)?.reset_group(&group, &topic, options);
     let reset = actor.record_reset(&group, &topic, options, reset).await;
@@ -87,6 +90,8 @@ pub(super) async fn delete(
     for (log, _) in &found {
         caller.require_log_of_group(&group, log).map_err(|refusal| access::status(&refusal))?;
     }
+    let names = BTreeSet::from_iter(found.iter().map(|(log, _)| log.clone()));
+    require_for_plain_cursors(logs, &caller, &group, |log| names.contains(log)).await?;
     let cursors = found.iter().map(|(log, _)| (log, &*group)).collect();
     require_for_holds(logs, &caller, cursors).await?;
     let deleted =
@@ -107,6 +112,7 @@ pub(super) async fn delete_offsets(
     let topic = permitted_topic(&caller, admission, &topic)?;
     let mut found = set(logs)?.logs_of_group(&group).await.map_err(|error| status(&error))?;
     found.retain(|(log, _)| topic.covers(log));
+    require_for_plain_cursors(set(logs)?, &caller, &group, |log| topic.covers(log)).await?;
     let cursors = found.iter().map(|(log, _)| (log, &*group)).collect();
     require_for_holds(set(logs)?, &caller, cursors).await?;
     let event = Event::offsets_deleted(&group, topic.as_str());
@@ -130,6 +136,17 @@ pub(super) async fn require_for_cursors(
 ) -> Result<(), Status> {
     let group = logs.forbidden_group(cursors, caller).await.map_err(|error| status(&error))?;
     group.map_or(Ok(()), |group| require(caller, group, Need::InFile(Action::Consume)))
+}
+
+/// See [`Caller::require_cursors`].
+async fn require_for_plain_cursors(
+    logs: &Logs,
+    caller: &Caller,
+    group: &str,
+    is_changed: impl Fn(&LogName) -> bool,
+) -> Result<(), Status> {
+    let catalog = logs.backend.read_barrier().await.map_err(|error| status(&error))?;
+    caller.require_cursors(&catalog, group, is_changed).map_err(|refusal| access::status(&refusal))
 }
 
 /// Checks the permission to release the holds of these cursors, if they have any.

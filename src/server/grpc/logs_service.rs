@@ -126,8 +126,6 @@ impl extended::logs_server::Logs for LogService {
         let message = request.get_ref();
         let (name, _) = self.named(&request, (&message.log, ""), Need::CreateTopic)?;
         let settings = message.settings.unwrap_or_default().into();
-        let permitted = target::caller(&request).require_new_log(self.set()?, &name, settings);
-        permitted.map_err(|refusal| access::status(&refusal))?;
         respond(self.set()?.create(&name, settings).await, Into::into)
     }
 
@@ -153,6 +151,8 @@ impl extended::logs_server::Logs for LogService {
         let message = request.get_ref();
         let (name, id) =
             self.named(&request, (&message.log, &message.log_id), Need::DeleteTopic)?;
+        let permitted = target::caller(&request).require_log_deletion(self.set()?, &name);
+        permitted.map_err(|refusal| access::status(&refusal))?;
         let event = Event::log_deleted(&name);
         let deleted = target::actor(&request).record(event, self.set()?.delete(&name, id)).await;
         respond(deleted, |()| extended::DeleteLogResponse {})
@@ -233,6 +233,8 @@ impl extended::logs_server::Logs for LogService {
         let message = request.get_ref();
         let (topic, id) =
             self.named(&request, (&message.topic, &message.log_id), Need::DeleteTopic)?;
+        let permitted = target::caller(&request).require_topic_deletion(self.set()?, &topic);
+        permitted.map_err(|refusal| access::status(&refusal))?;
         let change = TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) };
         let event = Event::of_topic_change(&change);
         let deleted = target::actor(&request).record(event, self.set()?.change_topic(change)).await;

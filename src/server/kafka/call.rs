@@ -159,6 +159,17 @@ impl Call<'_> {
         self.caller.require_group(group, need).map_err(refused(code::GROUP_AUTHORIZATION_FAILED))
     }
 
+    /// Checks that the group's offset in this log isn't a plain cursor that the caller may not change.
+    pub(super) fn check_cursor(&self, group: &str, log: &LogEntry) -> Result<(), Failure> {
+        self.caller.require_cursor(group, log).map_err(refused(code::TOPIC_AUTHORIZATION_FAILED))
+    }
+
+    /// Checks that deleting this topic cancels no restore that the caller may not cancel.
+    pub(super) fn check_deletion(&self, topic: &LogName) -> Result<(), Failure> {
+        let permitted = self.caller.require_topic_deletion(self.set, topic);
+        permitted.map_err(refused(code::TOPIC_AUTHORIZATION_FAILED))
+    }
+
     /// Checks a permission on a transactional id.
     pub(super) fn check_transactional_id(&self, id: &str, need: Need) -> Result<(), Failure> {
         let permitted = self.caller.require_transaction(id, need);

@@ -18,9 +18,9 @@ use crate::broker::layouts::REQUESTS;
 use crate::broker::schema::Layout;
 use crate::broker::support::{GROUP, Guarded, TOPIC, block_on};
 use crate::broker::wire::{Wire, response_as_text, text};
-use crate::kafka::{Batch, Commit, Member, Record};
+use crate::kafka::{Batch, Commit, Member, Record, Transactional, code};
 use crate::raw::Raw;
-use crate::servers::Servers;
+use crate::servers::{Servers, proglog};
 
 const POLICY: &str = "p, root, *, admin\np, root, *, produce\np, root, *, consume\n\
                       p, monitor, *, describe\n";
@@ -98,8 +98,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("GET /v1/logs/absent", "", "topic:Describe"),
     ("PUT /v1/topics/t", "", CREATE),
     ("PUT /v1/logs/t", "", CREATE),
-    ("PUT /v1/logs/t~1", "", "topic:Alter"),
-    ("PUT /v1/logs/t~1", r#"{"retain_age":"1d"}"#, "topic:Alter topic:AlterConfigs"),
+    ("PUT /v1/logs/t~1", "", "file"),
     ("PATCH /v1/topics/absent", r#"{"partitions":2}"#, "topic:Alter topic:Describe"),
     ("PATCH /v1/topics/absent", r#"{"retain_age":"1d"}"#, CONFIGURE),
     (
@@ -110,6 +109,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("PATCH /v1/logs/absent", "{}", CONFIGURE),
     ("DELETE /v1/topics/absent", "", DELETE),
     ("DELETE /v1/logs/absent", "", DELETE),
+    ("DELETE /v1/logs/t", "", "file"),
     ("DELETE /v1/logs/absent~1", "", "file"),
     ("POST /v1/topics/absent/truncate", "{}", "topic:Delete"),
     ("POST /v1/logs/absent/truncate", "{}", "topic:Delete"),
@@ -143,7 +143,7 @@ const METHODS: &[(&str, &[u8], &str)] = &[
     ("ListLogs", b"\x1a\x06absent", "topic:Describe"),
     ("CreateTopic", b"\n\x01t", CREATE),
     ("CreateLog", b"\n\x01t", CREATE),
-    ("CreateLog", b"\n\x03t~1", "topic:Alter"),
+    ("CreateLog", b"\n\x03t~1", "file"),
     // The fifth field has the number of partitions, and the fourth a setting to unset.
     ("ConfigureTopic", b"\n\x06absent\x28\x02", "topic:Alter topic:Describe"),
     ("ConfigureTopic", b"\n\x06absent\x22\x0dretain_age_ms", CONFIGURE),
@@ -151,6 +151,7 @@ const METHODS: &[(&str, &[u8], &str)] = &[
     ("DeleteTopic", b"\n\x06absent", DELETE),
     ("DeleteLog", b"\n\x06absent", DELETE),
     ("DeleteLog", b"\n\x08absent~1", "file"),
+    ("DeleteLog", b"\n\x01t", "file"),
     ("TruncateLog", b"\n\x06absent", "topic:Delete"),
     ("GetGroup", b"\n\x06absent", "group:Describe"),
     ("ResetGroup", b"\n\x06absent\x12\x06absent", COMMIT),
@@ -331,13 +332,38 @@ fn describe_in_the_file_shows_topics_and_groups_and_allows_nothing_else() {
 }
 
 #[test]
-fn a_further_partition_creates_no_topic_without_that_operation() {
+fn no_request_for_a_group_changes_a_plain_cursor_of_its_name() {
     let server = start();
-    Rules { allowed: vec!["topic:Alter"], denied: None }
-        .store(&Wire::new(server.login("root"), 3), "ada");
-    let token = server.token("ada");
-    let status = |line| block_on(http(&server, &token, line, "")).0;
-    assert_eq!([status("PUT /v1/logs/t~3"), status("PUT /v1/logs/new~1")], [201, 403]);
+    let rules = Rules { allowed: vec!["topic:All", "group:All", "transaction:All"], denied: None };
+    rules.store(&Wire::new(server.login("root"), 3), "eve");
+    let ask =
+        |who: &str, line: &str, body: &str| block_on(http(&server, &server.token(who), line, body));
+    let cursor = "/v1/logs/t/cursors/g";
+    let set = ask("root", &format!("PUT {cursor}"), r#"{"offset":0,"note":"mine"}"#);
+    assert_eq!(set.0, 200);
+
+    let mut eve = server.login("eve");
+    let outside = Member::outside(GROUP);
+    let commit = Commit::new(TOPIC, 0, 0);
+    let denied = Err(code::TOPIC_AUTHORIZATION_FAILED);
+    assert_eq!(eve.commit(&outside, commit.clone()), denied);
+    assert_eq!(eve.delete_offset(GROUP, TOPIC, 0), denied);
+    assert_eq!(eve.delete_group(GROUP), Err(code::GROUP_AUTHORIZATION_FAILED));
+    let mut producer =
+        Transactional::try_start(server.login("eve"), "app", 60_000).expect("started");
+    assert_eq!(producer.send_offset(&outside, &commit), denied);
+    assert_eq!(ask("eve", "POST /v1/groups/g/reset", r#"{"topic":"t","to":"end"}"#).0, 403);
+
+    // A subscription is enough to make the cursor count as one of the group's offsets.
+    eve.join_alone(GROUP, TOPIC, &[0]);
+    assert_eq!(ask("eve", "DELETE /v1/groups/g?force=true", "").0, 403);
+    assert_eq!(ask("eve", "DELETE /v1/groups/g?force=true&topic=t", "").0, 403);
+    for command in ["reset g --topic t --to end", "delete g", "delete g --topic t"] {
+        let words = format!("groups {command} --yes --force {}", server.flags("eve"));
+        let said = block_on(proglog(&Vec::from_iter(words.split(' ')))).expect_err(command);
+        assert!(said.contains("a plain cursor"), "{said}");
+    }
+    assert_eq!(ask("root", &format!("GET {cursor}"), ""), set);
 }
 
 #[test]

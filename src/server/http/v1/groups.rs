@@ -1,5 +1,7 @@
 //! `/v1/groups`: lists, describes, resets and deletes consumer groups.
 
+use std::collections::BTreeSet;
+
 use axum::extract::Request;
 use axum::response::Response;
 use hyper::StatusCode;
@@ -14,7 +16,7 @@ use super::super::query::{Query, positive, truth};
 use super::super::request_error::RequestError;
 use super::cursors::require_for_holds;
 use super::json_body;
-use crate::log::ResetOptions;
+use crate::log::{LogName, ResetOptions};
 use crate::server::admission::Need;
 use crate::service::audit::Event;
 use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
@@ -124,6 +126,7 @@ pub(super) async fn reset_group(context: Context, request: Request) -> Result<Re
         .map_err(|reason| RequestError::Malformed { reason, expected: RESET_BODY })?;
     let topic = context.app.admission.log_name(&topic)?;
     context.caller.require(&topic, Need::Read)?;
+    require_for_plain_cursors(&context, &name, |log| topic.covers(log)).await?;
     let options = ResetOptions { to, partition, dry_run, force };
     let reset = context.app.logs.set()?.reset_group(&name, &topic, options);
     let reset = context.actor().record_reset(&name, &topic, options, reset).await?;
@@ -162,6 +165,7 @@ pub(super) async fn delete_group(
         context.caller.require(&topic, Need::Read)?;
         let mut found = context.app.logs.set()?.logs_of_group(&name).await?;
         found.retain(|(log, _)| topic.covers(log));
+        require_for_plain_cursors(&context, &name, |log| topic.covers(log)).await?;
         let cursors = found.iter().map(|(log, _)| (log, &*name)).collect();
         require_for_holds(&context, cursors).await?;
         let deleted = context.app.logs.set()?.delete_group_offsets(&name, &topic, force);
@@ -171,11 +175,23 @@ pub(super) async fn delete_group(
     let logs = context.app.logs.set()?;
     let found = logs.logs_of_group(&name).await?;
     found.iter().try_for_each(|(log, _)| context.caller.require_log_of_group(&name, log))?;
+    let names = BTreeSet::from_iter(found.iter().map(|(log, _)| log.clone()));
+    require_for_plain_cursors(&context, &name, |log| names.contains(log)).await?;
     let cursors = found.iter().map(|(log, _)| (log, &*name)).collect();
     require_for_holds(&context, cursors).await?;
     let event = Event::group_deleted(&name);
     context.actor().record(event, logs.delete_group(name, found, force)).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// See [`crate::server::admission::Caller::require_cursors`].
+async fn require_for_plain_cursors(
+    context: &Context,
+    group: &str,
+    is_changed: impl Fn(&LogName) -> bool,
+) -> Result<(), Problem> {
+    let catalog = context.app.logs.set()?.backend.read_barrier().await?;
+    Ok(context.caller.require_cursors(&catalog, group, is_changed)?)
 }
 
 /// The name in the path, if the caller may do this with that group.

@@ -107,9 +107,7 @@ pub(super) async fn create_log(context: Context, request: Request) -> Result<Res
     let settings =
         if body.is_empty() { Settings::default() } else { json_body::parse(&body, SETTINGS)? };
     let settings = SettingsChange::from(settings).settings();
-    let logs = context.app.logs.set()?;
-    context.caller.require_new_log(logs, context.name(), settings)?;
-    let created = logs.create(context.name(), settings).await?;
+    let created = context.app.logs.set()?.create(context.name(), settings).await?;
     Ok((StatusCode::CREATED, document(&listed(&created, &context.caller))?).into_response())
 }
 
@@ -153,6 +151,7 @@ pub(super) async fn configure_log(context: Context, request: Request) -> Result<
 )]
 pub(super) async fn delete_log(context: Context, request: Request) -> Result<StatusCode, Problem> {
     Query::of(&request, &[])?;
+    context.caller.require_log_deletion(context.app.logs.set()?, context.name())?;
     let deleted = context.app.logs.set()?.delete(context.name(), context.log_id);
     context.actor().record(Event::log_deleted(context.name()), deleted).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -161,6 +161,7 @@ pub(super) async fn delete_topic(
     request: Request,
 ) -> Result<StatusCode, Problem> {
     Query::of(&request, &[])?;
+    context.caller.require_topic_deletion(context.app.logs.set()?, context.name())?;
     let change = TopicChange::new(context.name(), TopicAction::Delete);
     let event = Event::of_topic_change(&change);
     context.actor().record(event, context.app.logs.set()?.change_topic(change)).await?;

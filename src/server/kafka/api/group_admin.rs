@@ -123,8 +123,11 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
         let mut kinds = BTreeSet::from_iter(groups.values().map(|it| (it.state, it.group_type)));
         kinds.retain(|(state, kind)| admits(&filter.states, state) && admits(&filter.types, kind));
         groups.retain(|name, it| {
-            kinds.contains(&(it.state, it.group_type))
-                && call.caller.may_in_group(name, Need::ListGroup)
+            // The right to list all groups doesn't reveal the names of plain cursors.
+            let is_plain_cursor = catalog.find_group(name).is_err()
+                && catalog.logs_with_cursor(name).next().is_some();
+            let need = if is_plain_cursor { Need::SeeGroup } else { Need::ListGroup };
+            kinds.contains(&(it.state, it.group_type)) && call.caller.may_in_group(name, need)
         });
         Ok::<_, Failure>(groups)
     };
@@ -186,7 +189,7 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Fai
     check_none_pending(&catalog, group)?;
     let (allowed, others): (Vec<_>, Vec<_>) = catalog.logs_with_cursor(group).partition(|log| {
         call.caller.may(&log.name, Need::InFile(Action::Consume))
-            || (catalog.is_group_offset(&log.name, group)
+            || (log.cursor(group).is_some_and(|cursor| cursor.is_group)
                 && call.caller.may_delete_with_group(group, &log.name))
     });
     let mut needed =

@@ -104,6 +104,7 @@ async fn change_for(
                     commit.index,
                 );
                 let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
+                call.check_cursor(group, log)?;
                 let commit = &resolve_earliest(call, log, commit).await?;
                 let update = update_for(group, commit)?;
 
@@ -316,6 +317,7 @@ async fn deletions(
         let delete = |index: &i32| {
             let log = partition_entry(&catalog, topic.as_ref().map_err(Failure::clone)?, *index);
             let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
+            call.check_cursor(group, log)?;
             if consumed.contains(&**name) {
                 return Err(code::GROUP_SUBSCRIBED_TO_TOPIC.into());
             }

@@ -183,6 +183,7 @@ pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mu
         let deleted = async {
             let id = by_id.clone().transpose()?.map(|log| log.id);
             let topic = call.existing_topic(name, Need::DeleteTopic)?;
+            call.check_deletion(&topic)?;
             apply(call, TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) }, false)
                 .await
         };

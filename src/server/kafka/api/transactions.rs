@@ -212,6 +212,7 @@ async fn pending_cursors(
         for commit in commits {
             let prepared = async {
                 let log = log_of(catalog, &topic, commit.index)?;
+                call.check_cursor(group, log)?;
                 let commit = &resolve_earliest(call, log, commit).await?;
                 let offset = update_for(group, commit)?.ok_or(code::OFFSET_OUT_OF_RANGE)?.offset;
                 let cursor = PendingCursor { id: log.id, offset, note: commit.note.clone() };
