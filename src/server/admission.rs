@@ -19,6 +19,7 @@ use crate::security::{
     ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Identity, Login,
     LoginError, Resource, Session, Subject, Users, bearer_token,
 };
+use crate::service::audit::Actor;
 use crate::service::{GroupAccess, Logs, ServiceError};
 
 pub(super) use crate::security::{Action, Need};
@@ -287,6 +288,11 @@ impl Caller {
     /// The caller's subject; empty on a server without authentication.
     pub(super) fn name(&self) -> &str {
         self.identity.as_ref().and_then(|(_, identity)| identity.subject.name()).unwrap_or_default()
+    }
+
+    /// The caller, for the trace of its changes.
+    pub(super) fn actor(&self, protocol: &'static str, address: Option<SocketAddr>) -> Actor {
+        Actor::new(protocol, address, self.name(), self.session().is_some_and(Session::is_stored))
     }
 
     /// The name that the ids of its producers belong to. An anonymous producer has the same one as on a server without

@@ -27,7 +27,7 @@ pub(super) fn caller<T>(request: &Request<T>) -> Caller {
 /// The client of a call that checks its own permissions, for the trace of its changes.
 pub(super) fn actor<T>(request: &Request<T>) -> Actor {
     let address = request.extensions().get::<ClientAddress>().map(|address| address.0);
-    Actor::new("grpc", address, caller(request).name())
+    caller(request).actor("grpc", address)
 }
 
 /// The name of the log in the metadata.

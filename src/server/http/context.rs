@@ -37,7 +37,7 @@ impl Context {
 
     /// The client, for the trace of its changes.
     pub(super) fn actor(&self) -> Actor {
-        Actor::new("http", self.address.map(|address| address.0), self.caller.name())
+        self.caller.actor("http", self.address.map(|address| address.0))
     }
 
     /// The log that the request is for. A handler calls this once.

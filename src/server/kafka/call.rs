@@ -65,7 +65,7 @@ impl Call<'_> {
 
     /// The client, for the trace of its changes.
     pub(super) fn actor(&self) -> Actor {
-        Actor::new(PROTOCOL, Some(self.client.address), self.caller.name())
+        self.caller.actor(PROTOCOL, Some(self.client.address))
     }
 
     /// Leaves a trace of a frequent change, which has concerned `count` records or offsets.

@@ -20,6 +20,8 @@ pub(crate) struct Actor {
     pub(super) address: Option<SocketAddr>,
     /// The subject is empty if the client has no credentials.
     subject: String,
+    /// A stored user may have the name of a token or a certificate, so the line tells them apart.
+    is_stored_user: bool,
 }
 
 /// A change that has been requested. If this is dropped with its event, the outcome isn't known.
@@ -37,8 +39,13 @@ impl Drop for Pending<'_> {
 }
 
 impl Actor {
-    pub(crate) fn new(protocol: &'static str, address: Option<SocketAddr>, subject: &str) -> Actor {
-        Actor { protocol: Some(protocol), address, subject: subject.to_owned() }
+    pub(crate) fn new(
+        protocol: &'static str,
+        address: Option<SocketAddr>,
+        subject: &str,
+        is_stored_user: bool,
+    ) -> Actor {
+        Actor { protocol: Some(protocol), address, subject: subject.to_owned(), is_stored_user }
     }
 
     /// Logs a change that has been made.
@@ -131,6 +138,7 @@ impl Actor {
             protocol = self.protocol.map(tracing::field::display),
             client = self.address.map(tracing::field::display),
             subject = (!self.subject.is_empty()).then_some(self.subject.as_str()),
+            stored_user = self.is_stored_user.then_some(true),
             "{prefix}{}",
             event.message
         );
