@@ -50,6 +50,7 @@ pub use guard::{Guard, GuardConfig};
 pub(crate) use identity::Identity;
 pub(crate) use login::Login;
 pub(crate) use need::{Need, Resource};
+pub(crate) use operations::check_stored_name;
 pub use reload::Reload;
 pub(crate) use reload::reload_every;
 pub(crate) use secret::read_shared_secret;

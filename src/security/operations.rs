@@ -5,6 +5,7 @@
 use super::identity::Identity;
 use super::need::{Need, Resource};
 use super::subject::ANONYMOUS;
+use super::syntax::users_file::check_user_name;
 use crate::log::access::{
     AclRule, CLUSTER_NAME, Operation, Permission, ResourceType, StoredAccess, WILDCARD,
 };
@@ -103,7 +104,7 @@ fn rules_of<'a>(
 
     let mut rules = of_user(subject);
     // What is allowed to such a principal is meant for a certificate, or for clients without a login.
-    if subject.contains('=') || subject == KAFKA_ANONYMOUS {
+    if is_reserved(subject) {
         rules.retain(|rule| is_deny(rule));
     }
     if subject == ANONYMOUS {
@@ -119,6 +120,22 @@ fn rules_of<'a>(
         None => rule.host == WILDCARD || is_deny(rule),
     });
     rules
+}
+
+fn is_reserved(name: &str) -> bool {
+    name.contains('=') || name == KAFKA_ANONYMOUS
+}
+
+/// Checks the name of a user that is to be stored. Only stored rules apply to it, so one has to be able to name it.
+pub(crate) fn check_stored_name(name: &str) -> Result<(), String> {
+    check_user_name(name)?;
+    if is_reserved(name) {
+        return Err(format!(
+            "a stored user's name can't contain `=` or be {KAFKA_ANONYMOUS}, because rules for such names allow only \
+             certificates and clients without a login"
+        ));
+    }
+    Ok(())
 }
 
 /// Whether these rules allow an operation. An allow rule may imply other operations, but a deny rule doesn't.

@@ -10,8 +10,7 @@ use super::stored_access;
 use crate::log::access::{
     AccessChange, AccessOutcome, ScramMechanism, StoredAccess, UserChange, UserId,
 };
-use crate::security::syntax::users_file::check_user_name;
-use crate::security::{new_credential, random};
+use crate::security::{check_stored_name, new_credential, random};
 use crate::server::admission::Need;
 use crate::server::kafka::call::Call;
 use crate::wire::kafka::api_key::ApiKey;
@@ -112,7 +111,7 @@ fn user_change(call: &Call<'_>, entry: &CredentialChange) -> Result<UserChange, 
     let unacceptable = |reason: String| code::UNACCEPTABLE_CREDENTIAL.because(reason);
     let name = entry.user.as_str();
     if name.is_empty() || entry.new.is_some() {
-        check_user_name(name).map_err(unacceptable)?;
+        check_stored_name(name).map_err(unacceptable)?;
     }
     let mechanism = ScramMechanism::from_number(entry.mechanism).ok_or_else(|| {
         code::UNSUPPORTED_SASL_MECHANISM.because("use SCRAM-SHA-256 or SCRAM-SHA-512")
