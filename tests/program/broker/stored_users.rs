@@ -156,7 +156,9 @@ fn each_entry_gets_the_error_that_kafka_has_for_it_and_only_valid_ones_are_store
     let named = |name: &str| valid.clone().with_name(text(name));
     let upsertions = vec![
         named(""),
+        named("ANONYMOUS"),
         named("a:b"),
+        named("a=b"),
         named("few").with_iterations(4095),
         named("many").with_iterations(16385),
         named("md5").with_mechanism(3),
@@ -169,7 +171,9 @@ fn each_entry_gets_the_error_that_kafka_has_for_it_and_only_valid_ones_are_store
     let unacceptable = code::UNACCEPTABLE_CREDENTIAL;
     let expected = [
         ("", unacceptable),
+        ("ANONYMOUS", unacceptable),
         ("a:b", unacceptable),
+        ("a=b", unacceptable),
         ("few", unacceptable),
         ("many", unacceptable),
         ("md5", code::UNSUPPORTED_SASL_MECHANISM),
@@ -242,6 +246,18 @@ fn a_stored_user_logs_in_everywhere_and_gets_only_what_stored_rules_allow() {
 }
 
 #[test]
+fn the_audit_tells_a_stored_user_from_others() {
+    let scene = Scene::start();
+    scene.put("sam", SHA_512, "x");
+    assert_eq!(scene.import(&RULES.replace("DESCRIBE", "ALTER")).0, 0);
+    let sam = Wire::new(plain(&scene.servers, "sam", "x").expect("a login"), 0);
+    assert_eq!(only(&alter(&sam, &[], vec![scene.upsertion("tim", SHA_512, "x")])).1, 0);
+    let said = scene.servers.said(0);
+    assert!(said.contains("subject=\"sam\" stored_user=true"), "{said}");
+    assert!(said.contains("subject=\"root\"\n"), "{said}");
+}
+
+#[test]
 fn connections_outlast_a_password_and_end_with_their_user_even_if_the_name_is_back() {
     let scene = Scene::start();
     assert_eq!(scene.import(RULES).0, 0);
@@ -292,14 +308,23 @@ fn an_import_stores_nothing_of_an_invalid_file_and_no_allow_before_the_denies() 
     }
     assert_eq!(scene.import("\n").0, 2);
 
-    // These deny rules exceed the limit on bytes.
-    let large = (0..70).map(|n| deny.replace("secret.", &format!("{n:x<32000}")) + "\n");
-    let large = String::from_iter(large);
-    let (code, _, said) = scene.import(&format!("{RULES}{large}"));
-    assert!(code == 1 && said.contains("the server rejects the request"), "{said}");
-    assert_eq!(scene.acl(&["export"], ROOT).1, "");
+    let large = |numbers: std::ops::Range<u32>| {
+        String::from_iter(numbers.map(|n| deny.replace("secret.", &format!("{n:x<32000}")) + "\n"))
+    };
+    let (code, _, said) =
+        scene.import(&format!("{RULES}{}", large(0..70).replace("DENY", "ALLOW")));
+    assert!(code == 2 && said.contains("2 MiB"), "{said}");
+    let (code, out, _) = scene.acl(&["export"], ROOT);
+    assert_eq!((code, &*out), (5, ""));
 
-    let (code, _, said) = scene.import(&format!("{RULES}{}", large.replace("DENY", "ALLOW")));
+    // Ten more large rules don't fit after these.
+    assert_eq!(scene.import(&large(0..60)).0, 0);
+    let n_stored = || scene.acl(&["export"], ROOT).1.lines().count();
+    let (code, _, said) = scene.import(&format!("{RULES}{}", large(60..70)));
+    assert!(code == 1 && said.contains("the server rejects the request"), "{said}");
+    assert_eq!(n_stored(), 60);
+    let (code, _, said) =
+        scene.import(&format!("{RULES}{}", large(60..70).replace("DENY", "ALLOW")));
     assert!(code == 1 && said.contains("the deny rules are stored"), "{said}");
-    assert_eq!(scene.acl(&["export"], ROOT).1, format!("{deny}\n"));
+    assert_eq!(n_stored(), 61);
 }

@@ -10,16 +10,18 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
+use crate::client::kafka::KafkaClient;
+use crate::security::check_stored_name;
 use crate::text::words::named_up_to;
 
 const DETAILS: &str = "\
 Prints one line of JSON for each rule, with the deny rules first. It needs `Describe` on the cluster, or `admin`
 on `*` in proglog's policy file. The rules of that file aren't printed.
 
-No API reveals a password, so a note names the users who will need one.
+No API reveals a password, so a note names the users who will need one. The exit code is 5 if there are no rules.
 
 Examples:
-  proglog acl export --kafka kafka-1:9092 --kafka-config admin.properties > acls.jsonl";
+  proglog acl export --kafka kafka-1:9092 --kafka-config admin.properties > new && mv new acls.jsonl";
 
 /// Print the ACL rules of Apache Kafka, or those that a server has stored
 #[derive(Args, Clone, Debug)]
@@ -51,19 +53,37 @@ pub(super) fn run(
         lines.push(line);
     }
 
+    note_users(&client, context);
+
+    // After a restore a server has no rules, and a regular export must not replace the saved ones then.
+    if lines.is_empty() {
+        let failure = Failure::new(Exit::Precondition, "acl", "the server has no rules to export");
+        return Err(failure
+            .hint("if it was restored, import the rules that you have saved")
+            .into());
+    }
+
     // With the deny rules first, a file that is cut short allows nothing that the whole one denies.
     lines.sort_by(|one, other| (!one.is_deny(), one).cmp(&(!other.is_deny(), other)));
     lines.iter().try_for_each(|line| print_json(out, line))?;
-
-    match client.users() {
-        Ok(mut names) => {
-            names.sort();
-            if let Some(users) = named_up_to("user", &names, usize::MAX) {
-                context
-                    .note(&format!("passwords can't be exported: set them anew for the {users}"));
-            }
-        }
-        Err(error) => context.note(&format!("the users with passwords can't be listed: {error}")),
-    }
     Ok(Exit::Done)
+}
+
+/// Names the users who will need a password, and those who will need another name.
+fn note_users(client: &KafkaClient, context: &Context) {
+    let mut names = match client.users() {
+        Ok(names) => names,
+        Err(error) => {
+            return context.note(&format!("the users with passwords can't be listed: {error}"));
+        }
+    };
+    names.sort();
+    if let Some(users) = named_up_to("user", &names, usize::MAX) {
+        context.note(&format!("passwords can't be exported: set them anew for the {users}"));
+    }
+    for name in &names {
+        if let Err(reason) = check_stored_name(name) {
+            context.note(&format!("the user {name} needs another name: {reason}"));
+        }
+    }
 }

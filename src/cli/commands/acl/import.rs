@@ -15,7 +15,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
 use crate::cli::reporting::streams::stdin;
-use crate::log::access::{AclRule, Permission};
+use crate::log::access::{AccessChange, AclRule, Permission};
 use crate::text::words::counted;
 use crate::text_file::decode;
 
@@ -92,5 +92,6 @@ fn read_rules(path: &Path) -> Result<BTreeSet<AclRule>, Failure> {
     if rules.is_empty() {
         return Err(invalid("it has no rules".to_owned()));
     }
+    AccessChange::AddRules(rules.iter().cloned().collect()).check_size().map_err(invalid)?;
     Ok(rules)
 }
