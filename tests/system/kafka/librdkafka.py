@@ -16,6 +16,8 @@ TESTS = """
     1 2 3 5 7 8 11 12 13 14 15 17 20 21 22 26 29 30 33 35 36 38 40 41 42 44 48 50 51 54 56 57 59 60 61 63 65 67 69 70
     73 83 85 89 90 91 92 93 99 112 118 130
 """
+# The parts of test 81 that manage ACL rules and users.
+ACCESS_PARTS = ["do_test_CreateAcls", "do_test_DescribeAcls", "do_test_DeleteAcls", "do_test_UserScramCredentials"]
 
 
 def build() -> Path:
@@ -37,19 +39,33 @@ def build() -> Path:
     return SOURCE
 
 
+def passes(source: Path, name: str, part: str = "", version: str = "2.4.0") -> bool:
+    """Runs a test, or only its parts whose names contain `part`."""
+    settings = {"TESTS": name, "TEST_KAFKA_VERSION": version, "RDKAFKA_TEST_CONF": os.path.abspath("test.conf")}
+    settings["LD_LIBRARY_PATH"] = f"{source}/src:{source}/src-cpp"
+    if part:
+        settings["SUBTESTS"] = part
+    command = ["./test-runner", "-Q", "-E", "-L", "-p1"]
+    done = subprocess.run(command, cwd=source / "tests", env=os.environ | settings, capture_output=True, timeout=600)
+    said = (done.stdout + done.stderr).decode(errors="replace")
+    # The runner says "ALL TESTS PASSED" also if it has skipped the test, or has none of this number.
+    if done.returncode or not re.search(rf"{part}.*: PASS" if part else rf"Test {name}_\w+ PASSED", said):
+        print(name, part, "failed:", said[-2500:], flush=True)
+        return False
+    return True
+
+
 def check_librdkafka() -> None:
-    source, failed = build(), []
+    source = build()
     Path("test.conf").write_text(f"bootstrap.servers={KAFKA}\n")
     names = [f"{int(number):04}" for number in os.environ.get("TESTS", TESTS).split()]
-    settings = {"TEST_KAFKA_VERSION": "2.4.0", "RDKAFKA_TEST_CONF": os.path.abspath("test.conf")}
-    settings["LD_LIBRARY_PATH"] = f"{source}/src:{source}/src-cpp"
     with server("--kafka-partitions 4"):
-        for name in names:
-            command, environment = ["./test-runner", "-Q", "-E", "-L", "-p1"], os.environ | settings | {"TESTS": name}
-            done = subprocess.run(command, cwd=source / "tests", env=environment, capture_output=True, timeout=600)
-            # The runner says "ALL TESTS PASSED" also if it has skipped the test, or has none of this number.
-            if done.returncode or not re.search(rf"Test {name}_\w+ PASSED".encode(), done.stdout + done.stderr):
-                failed.append(name)
-                print(name, "failed:", (done.stdout + done.stderr)[-2500:].decode(errors="replace"), flush=True)
-    print(f"librdkafka: {len(names) - len(failed)} of {len(names)} passed")
+        failed = [name for name in names if not passes(source, name)]
+
+    Path("users").touch(0o600)
+    Path("policy.csv").write_text("p, system:anonymous, *, admin\n")
+    with server("--users-file users --acl-policy-file policy.csv --stored-access --kafka-security plaintext"):
+        failed += [part for part in ACCESS_PARTS if not passes(source, "0081", part, "2.7.0")]
+    n_tests = len(names) + len(ACCESS_PARTS)
+    print(f"librdkafka: {n_tests - len(failed)} of {n_tests} passed")
     assert not failed, failed
