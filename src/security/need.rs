@@ -77,6 +77,9 @@ pub(crate) enum Need {
     /// Change the stored rules and users.
     ChangeAccess,
     ListQuotas,
+    /// No request needs these two, but tools are shown them among the caller's operations.
+    ConfigureBrokers,
+    ActAsBroker,
 
     /// Something that Kafka has no operation for, such as cursors, holds, metrics, backups and membership. Only this
     /// action in the policy file allows it.
@@ -114,7 +117,9 @@ impl Need {
             | Need::ManageSchemas
             | Need::ListAccess
             | Need::ChangeAccess
-            | Need::ListQuotas => Action::Admin,
+            | Need::ListQuotas
+            | Need::ConfigureBrokers
+            | Need::ActAsBroker => Action::Admin,
             Need::InFile(action) => action,
         }
     }

@@ -56,6 +56,8 @@ pub(super) fn ways_to_meet(need: Need, on: Resource<'_>) -> &'static [Operations
         Need::ListAccess => &[Cluster(&[Describe])],
         Need::ChangeAccess | Need::Reassign => &[Cluster(&[Alter])],
         Need::ListQuotas => &[Cluster(&[DescribeConfigs])],
+        Need::ConfigureBrokers => &[Cluster(&[AlterConfigs])],
+        Need::ActAsBroker => &[Cluster(&[Operation::ClusterAction])],
         Need::InFile(_) => &[],
     }
 }

@@ -16,8 +16,8 @@ TESTS = """
     1 2 3 5 7 8 11 12 13 14 15 17 20 21 22 26 29 30 33 35 36 38 40 41 42 44 48 50 51 54 56 57 59 60 61 63 65 67 69 70
     73 83 85 89 90 91 92 93 99 112 118 130
 """
-# The parts of test 81 that manage ACL rules and users.
-ACCESS_PARTS = ["do_test_CreateAcls", "do_test_DescribeAcls", "do_test_DeleteAcls", "do_test_UserScramCredentials"]
+# The parts of test 81 that manage ACL rules and users, or list the caller's operations on the cluster.
+ACCESS_PARTS = ["CreateAcls", "DescribeAcls", "DeleteAcls", "UserScramCredentials", "DescribeCluster"]
 
 
 def build() -> Path:

@@ -29,8 +29,13 @@ const OF_TOPIC: [(Need, i32); 8] = [
 ];
 const OF_GROUP: [(Need, i32); 3] =
     [(Need::UseGroup, READ), (Need::DeleteGroup, DELETE), (Need::SeeGroup, DESCRIBE)];
-const OF_CLUSTER: [(Need, i32); 3] =
-    [(Need::CreateTopic, CREATE), (Need::ChangeAccess, ALTER), (Need::ListAccess, DESCRIBE)];
+const OF_CLUSTER: [(Need, i32); 5] = [
+    (Need::CreateTopic, CREATE),
+    (Need::ChangeAccess, ALTER),
+    (Need::ListAccess, DESCRIBE),
+    (Need::ActAsBroker, CLUSTER_ACTION),
+    (Need::ConfigureBrokers, ALTER_CONFIGS),
+];
 
 fn bits(operations: &[(Need, i32)], is_met: impl Fn(Need) -> bool) -> i32 {
     operations.iter().filter(|(need, _)| is_met(*need)).map(|(_, bit)| bit).sum()
