@@ -284,7 +284,9 @@ impl StoredRights {
         let of_user = UserChange { name: user.to_owned(), new_id: UserId([0; 16]), credentials };
         let mut outcomes = Vec::new();
         for change in [of_rules, AccessChange::AlterUsers(vec![of_user])] {
-            outcomes.extend(self.logs.service().change_access(&Actor::default(), change).await?);
+            let logs = self.logs.service();
+            let catalog = logs.backend.read_barrier().await?;
+            outcomes.extend(logs.change_access(&Actor::default(), &catalog, change).await?);
         }
         Ok(!outcomes.iter().any(|outcome| matches!(outcome, AccessOutcome::Rejected(_))))
     }

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::backend::Backend;
 use super::service::Logs;
-use crate::log::StoredFeature;
 use crate::log::access::{AccessChange, AccessOutcome};
+use crate::log::{Catalog, StoredFeature};
 use crate::security::AccessTrust;
 use crate::service::ServiceError;
 use crate::service::audit::Actor;
@@ -31,10 +31,11 @@ pub(crate) const ACCESS_NEEDS_UPGRADE: &str = "the first stored rule or user rul
 
 impl Logs {
     /// Commits a change, logs what it has changed, and waits until this server has applied it. Returns an outcome for
-    /// each entry.
+    /// each entry. `catalog` has to be from a read barrier after the request's arrival.
     pub(crate) async fn change_access(
         &self,
         actor: &Actor,
+        catalog: &Catalog,
         change: AccessChange,
     ) -> Result<Vec<AccessOutcome>, ServiceError> {
         if let Err(reason) = change.check_size() {
@@ -42,7 +43,6 @@ impl Logs {
         }
 
         // Operators repeat all their changes in each round, which must not cause any write.
-        let catalog = self.backend.read_barrier().await?;
         let expected = catalog.access().evaluate(&change);
         if expected.edits.is_empty() && self.backend.is_catalog_durable() {
             return Ok(expected.outcomes);

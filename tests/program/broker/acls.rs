@@ -10,7 +10,7 @@ use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::{
     AlterUserScramCredentialsRequest, ApiKey, CreateAclsRequest, DeleteAclsRequest,
-    DescribeAclsRequest,
+    DeleteAclsResponse, DescribeAclsRequest,
 };
 use rustix::process::Signal;
 
@@ -31,6 +31,7 @@ const MATCH: i8 = 2;
 const LITERAL: i8 = 3;
 const PREFIXED: i8 = 4;
 const READ: i8 = 3;
+const ALTER: i8 = 7;
 const ALLOW: i8 = 3;
 
 const SALT: &str = "a-salt-that-nobody-may-see";
@@ -325,6 +326,37 @@ fn a_cluster_needs_the_flag_everywhere_only_for_its_first_change() {
         said.contains("ignores the cluster's stored ACL rules and users").then_some(())
     });
     assert_eq!(listed(&root(&server, 1)), [rule("a"), rule("c")]);
+}
+
+#[test]
+fn a_revoked_administrator_cannot_restore_its_rule_through_a_node_that_lags() {
+    let server = Guarded::start_by(POLICY, |flags| {
+        block_on(Servers::with_kafka(3, &[flags, &[FLAG]].concat()))
+    });
+    let own = rule("kafka-cluster").with_resource_type(CLUSTER).with_operation(ALTER);
+    let mut ann = server.login_at(&server.servers.kafka[2], "ann");
+    let repetition = Fields::default().i32(1).i8(CLUSTER).string("kafka-cluster").i8(LITERAL);
+    let repetition = repetition.string("User:ann").string("*").i8(ALTER).i8(ALLOW);
+    until("ann is an administrator", || {
+        (create(&root(&server, 2), vec![own.clone()])[0].0 == 0).then_some(())
+    });
+    let mut response = ann.call(ApiKey::CreateAcls as i16, 1, &repetition);
+    assert_eq!(response.skip_throttle_time().skip(4).outcome(), Ok(()));
+
+    // The request waits in the socket, so the node reads it before it has heard of the revocation.
+    server.servers.signal(2, Signal::STOP);
+    until("the rule is deleted", || {
+        let request = DeleteAclsRequest::default().with_filters(vec![filter(None, ANY)]);
+        let wire = root(&server, 0);
+        let body = wire.exchange(ApiKey::DeleteAcls, &request)?;
+        let response: DeleteAclsResponse = wire.decode(ApiKey::DeleteAcls, body);
+        (response.filter_results[0].error_code == 0).then_some(())
+    });
+    ann.send(ApiKey::CreateAcls as i16, 1, &repetition);
+    server.servers.signal(2, Signal::CONT);
+    let outcome = ann.try_receive().map(|mut it| it.skip_throttle_time().skip(4).outcome());
+    assert_ne!(outcome, Some(Ok(())));
+    assert!(listed(&root(&server, 0)).is_empty(), "REVIVED");
 }
 
 /// Runs a command with the bucket's variables, and returns all that it has printed.

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use crate::log::access::{AccessChange, AccessOutcome, StoredAccess};
+use crate::server::admission::Need;
 use crate::server::kafka::call::Call;
 use crate::server::kafka::failure::of_controller;
-use crate::wire::kafka::error_code::Failure;
+use crate::wire::kafka::error_code::{self as code, Failure};
 
 /// The rules and users with every change that was acknowledged before the request, so that tools see no drift.
 pub(super) async fn confirmed(call: &Call<'_>) -> Result<Arc<StoredAccess>, Failure> {
@@ -20,5 +21,13 @@ pub(super) async fn change(
     if change.n_entries() == 0 {
         return Ok(Vec::new());
     }
-    call.set.change_access(&call.actor(), change).await.map_err(of_controller)
+    let catalog = call.catalog().await.map_err(of_controller)?;
+
+    // That wait may have brought in the caller's own revocation, which this change could undo for good.
+    call.check_cluster(Need::ChangeAccess)?;
+    if call.caller.session().is_some_and(|session| session.check().is_err()) {
+        return Err(code::CLUSTER_AUTHORIZATION_FAILED.because("the caller's login has ended"));
+    }
+
+    call.set.change_access(&call.actor(), &catalog, change).await.map_err(of_controller)
 }
