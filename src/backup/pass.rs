@@ -278,10 +278,26 @@ impl<'a> BackupPass<'a> {
         self.pack_decided(&finished, is_first, outcome)?;
         deletion::report_passed_cursors(&finished, outcome);
         self.ensure_id(outcome)?;
+        self.clear_access(&catalog, outcome)?;
         self.session().finish_first_copy(&catalog, outcome)?;
         outcome.may_recover |= lost_catalog.is_some();
         outcome.failures.extend(lost_catalog);
         Ok(None)
+    }
+
+    /// Removes the rules and users of a server that has run on the backup. Nothing updates them here, so the next
+    /// takeover would revive those that the source has deleted since. They stay after any failure but damage, since the
+    /// destination may then be another server's directory, named by mistake.
+    fn clear_access(&self, catalog: &Catalog, outcome: &Outcome) -> Result<(), BackupError> {
+        let is_of_source = outcome.failures.iter().all(|it| it.class() == ErrorClass::Damaged);
+        if is_of_source && !catalog.access().is_empty() {
+            self.own(self.backup.clear_access())?;
+            self.observer.warn(
+                "the ACL rules and users that a server had stored in the backup's directory are removed, because a \
+                 backup has none",
+            );
+        }
+        Ok(())
     }
 
     /// Gives a backup its id, unless another run has to finish the default log. No run can copy past damage.

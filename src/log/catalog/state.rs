@@ -202,6 +202,11 @@ impl Catalog {
         &self.access
     }
 
+    /// Removes all ACL rules and users.
+    pub(in crate::log) fn clear_access(&mut self) {
+        self.access = Arc::default();
+    }
+
     pub(in crate::log) fn deleted(&self) -> impl Iterator<Item = LogId> {
         self.deleted.iter().copied()
     }

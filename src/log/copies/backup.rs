@@ -301,6 +301,11 @@ impl BackupDir {
         })
     }
 
+    /// Removes the ACL rules and users that a server has stored in this directory.
+    pub(crate) fn clear_access(&self) -> Result<(), LogError> {
+        self.logs.catalog().file.update(Catalog::clear_access)
+    }
+
     /// Aborts the transactions that the catalog hasn't decided, which ends the directory's time as a backup.
     pub(crate) fn settle(&self) -> Result<(), LogError> {
         self.logs.catalog().settle_backup()

@@ -359,6 +359,31 @@ fn a_revoked_administrator_cannot_restore_its_rule_through_a_node_that_lags() {
     assert!(listed(&root(&server, 0)).is_empty(), "REVIVED");
 }
 
+#[test]
+fn a_served_directory_loses_its_rules_and_users_only_if_it_becomes_a_backup() {
+    let mut server = standalone(&[]);
+    store_user(root(&server, 0), "ann");
+    server.login("root").create_topic("t", 1, &[]).expect("created");
+    server.servers.end(0, Signal::TERM);
+    let served = server.servers.log_dir(0);
+    let has_user = || has_secret(&contents(&served), &[]);
+
+    let work = tempfile::tempdir().expect("a directory");
+    let run = |dir: &Path, words: &[&str]| {
+        block_on(proglog(&[&["--dir", dir.to_str().expect("text")][..], words].concat()))
+    };
+    let back_up = |from: &Path, to: &Path| run(from, &["backup", to.to_str().expect("text")]);
+    let unrelated = work.path().join("unrelated");
+    run(&unrelated, &["topics", "create", "other"]).expect("created");
+    back_up(&unrelated, &served).expect_err("the two have nothing in common");
+    assert!(has_user(), "a mistyped destination has LOST its users");
+
+    let successor = work.path().join("successor");
+    back_up(&served, &successor).expect("copied");
+    back_up(&successor, &served).expect("continued");
+    assert!(!has_user(), "LEAKED into a backup");
+}
+
 /// Runs a command with the bucket's variables, and returns all that it has printed.
 fn printed(s3: &S3, words: &str) -> String {
     let mut command = Command::new(program());
