@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use crate::locks::{Condvar, Mutex};
 
-/// How many bytes may wait of each priority.
-const ROOM_BYTES: usize = 1 << 20;
+/// How many bytes may wait of each priority. One request can change 10,000 ACL rules, each with its audit line.
+const ROOM_BYTES: [usize; 3] = [1 << 20, 8 << 20, 1 << 20];
 
 /// How long a flush waits for the reader.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -46,7 +46,7 @@ impl LogQueue {
     /// Queues or drops a line. Never waits for the reader.
     pub(super) fn push(&self, priority: Priority, line: &[u8]) {
         let mut state = self.state.lock();
-        if state.n_bytes[priority as usize] >= ROOM_BYTES {
+        if state.n_bytes[priority as usize] >= ROOM_BYTES[priority as usize] {
             state.n_dropped += 1;
             return;
         }

@@ -9,9 +9,6 @@ use crate::log::{
 };
 use crate::text::settings::UNLIMITED;
 
-/// The line of a change whose outcome is unknown has at most this many of its entries.
-const MAX_LISTED_ENTRIES: usize = 100;
-
 /// The message and the fields of one line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Event {
@@ -185,7 +182,7 @@ impl Event {
                 ("stored users were changed", users.iter().map(describe_user).collect())
             }
         };
-        let detail = Some(entries[..entries.len().min(MAX_LISTED_ENTRIES)].join("; "));
+        let detail = Some(entries.join("; "));
         Event { message, detail, count: Some(entries.len() as u64), ..Event::default() }
     }
 
