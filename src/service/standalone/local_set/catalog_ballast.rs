@@ -1,8 +1,8 @@
 //! Disk space that a standalone server reserves for its catalog, so that a full disk can still be freed.
 //!
 //! An open transaction stops retention in its logs, so a disk that is full might otherwise stay so for good. An
-//! eviction needs changes of the catalog, too. The ballast is the folder `logs/ballast`, which exists only once the
-//! server has had a transactional id, or evicts.
+//! eviction needs changes of the catalog, too, and a revocation must not wait for free space. The ballast is the folder
+//! `logs/ballast`, which exists only once the server has had a transactional id or stored access, or evicts.
 
 use std::sync::Arc;
 
@@ -25,19 +25,20 @@ impl CatalogBallast {
         CatalogBallast { ballast: Ballast::of_catalog(&file), file, n_bytes: 0 }
     }
 
-    /// Writes changes. If the disk is full and one of them may lead to free space, the ballast makes room for them.
+    /// Writes changes. If the disk is full and one of them can't wait for free space, the ballast makes room for them.
     pub(super) fn append_all(&self, changes: &[Change]) -> Result<Vec<Changed>, LogError> {
         let write = || self.file.append_all(changes);
-        if changes.iter().any(|change| self.may_free_space(change)) {
+        if changes.iter().any(|change| self.is_urgent(change)) {
             self.ballast.retry_keeping(0, write)
         } else {
             write()
         }
     }
 
-    fn may_free_space(&self, change: &Change) -> bool {
+    fn is_urgent(&self, change: &Change) -> bool {
         match change {
-            Change::SetBucket(_)
+            Change::Access(_)
+            | Change::SetBucket(_)
             | Change::SetEviction(..)
             | Change::DeleteRecords(..)
             | Change::ForgetSwap(..) => true,
@@ -55,8 +56,10 @@ impl CatalogBallast {
 
     /// Restores the ballast, or grows it with the catalog. Does no I/O if it is complete.
     pub(super) fn fill(&mut self) {
-        let Some(catalog) =
-            self.file.cached().filter(|it| it.n_transactional_ids() > 0 || it.evicts())
+        let Some(catalog) = self
+            .file
+            .cached()
+            .filter(|it| it.n_transactional_ids() > 0 || it.evicts() || !it.access().is_empty())
         else {
             return;
         };
