@@ -79,6 +79,10 @@ impl Vitals {
         self.guard.iter().flat_map(|guard| guard.rejections()).chain(of_tls).collect()
     }
 
+    fn distrusts_stored_access(&self) -> bool {
+        self.guard.as_ref().is_some_and(|guard| matches!(guard.stored(), Stored::Untrusted))
+    }
+
     /// The problem of stored users whose names the users file has, too.
     fn hidden_users(&self) -> Option<String> {
         let names = self.guard.as_ref()?.hidden_users().join(", ");
@@ -104,6 +108,11 @@ impl Vitals {
             format!("{failure}: please report it with this node's log. A restart clears it")
         });
         let certificate = self.certificate_problem.lock().clone();
+        let distrust = self.distrusts_stored_access().then(|| {
+            "it can't confirm that its stored ACL rules and users are current, so only its files count: it needs a \
+             quorum and an intact catalog"
+                .to_owned()
+        });
         let of_providers = self.providers.iter().map(|provider| provider.problem());
         let of_files = self.rejections().into_iter().map(|reason| {
             let reason = &reason[..reason.floor_char_boundary(MAX_REASON_BYTES)];
@@ -112,7 +121,7 @@ impl Vitals {
                  mend the file, or the next start fails"
             )
         });
-        [self.waits.problem(), certificate, removal, self.hidden_users()]
+        [self.waits.problem(), certificate, removal, self.hidden_users(), distrust]
             .into_iter()
             .chain(of_providers)
             .flatten()
@@ -187,10 +196,7 @@ impl Vitals {
             is_peer_certificate_rejected: self.certificate_problem.lock().is_some(),
             has_failed_key_fetch: self.providers.iter().any(|it| it.problem().is_some()),
             has_rejected_file: !self.rejections().is_empty(),
-            distrusts_stored_access: self
-                .guard
-                .as_ref()
-                .is_some_and(|it| matches!(it.stored(), Stored::Untrusted)),
+            distrusts_stored_access: self.distrusts_stored_access(),
             has_failed_safety_check: UnsafeRemoval::first_reported().is_some(),
             scrub_interval: scrub.interval.unwrap_or_default(),
             scrub_completed: Duration::from_micros(scrub.progress().completed_us.unwrap_or(0)),

@@ -314,6 +314,19 @@ tests:
             exp_annotations:
               summary: "a hasn't verified all of its records for two intervals of its scrub"
               description: "Its log names the logs that it can't check. If there are none, --scrub-interval is too short for its data."
+  - name: a lack of trust in stored access raises an alert, unless it ends soon after a start
+    interval: 1m
+    input_series:
+      - {series: 'proglog_stored_access_untrusted{instance="a"}', values: '0 1x10'}
+      - {series: 'proglog_stored_access_untrusted{instance="b"}', values: '0x6 1 1 0'}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: ProglogStoredAccessUntrusted
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a doesn't use its stored ACL rules and users"
+              description: "It has no quorum, or its catalog is damaged, so only its files count. See `proglog cluster status`."
   - name: a rejected file raises an alert, unless it is mended at once
     interval: 1m
     input_series:

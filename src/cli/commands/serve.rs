@@ -353,6 +353,11 @@ impl Opening<'_> {
                 let config = NodeConfig { progress, watermarks: disk.watermarks, ..config };
                 if let Some(tls) = &config.tls {
                     metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
+                } else if args.security.stored_access {
+                    tracing::warn!(
+                        "whoever reaches the peer port can read and change the stored rules and users, with their \
+                         verifiers: give the nodes --peer-tls-cert"
+                    );
                 }
                 let mut limits = NodeLimits::of(&limits, args.logs.wal_bytes);
                 limits.has_stored_access = args.security.stored_access;

@@ -182,6 +182,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has rejected a changed file of certificates, keys, users or ACL rules"
           description: "The change isn't in force, and the server can't start with that file. Its log says what to mend."
+      - alert: ProglogStoredAccessUntrusted
+        expr: proglog_stored_access_untrusted == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} doesn't use its stored ACL rules and users"
+          description: "It has no quorum, or its catalog is damaged, so only its files count. See `proglog cluster status`."
       - alert: ProglogConnectionsRefused
         expr: increase(proglog_connections_refused_total[5m]) > 0
         labels: {severity: warning}

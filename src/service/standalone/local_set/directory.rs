@@ -73,9 +73,13 @@ impl Directory {
         let file = &self.logs.catalog().file;
         match file.scrub() {
             Err(error @ LogError::Catalog(CatalogError::Damaged { .. })) => {
-                let message = format!(
+                let mut message = format!(
                     "{error}: put the file back, since a restart doesn't help; otherwise `proglog verify` says what to do"
                 );
+                if self.cached().is_some_and(|catalog| !catalog.access().is_empty()) {
+                    message += ". Until then, the stored ACL rules and users count, but can't be changed. An older \
+                                file brings back deleted ones";
+                }
                 Ok(Some(FileFault { path: file.path(), message }))
             }
             scrubbed => scrubbed,
