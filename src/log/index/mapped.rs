@@ -194,14 +194,15 @@ impl MappedIndex {
 
     /// Writes entries through the mapping, from the last one to the first. Returns `false` if it has stopped at a chunk
     /// that isn't mapped.
-    fn store_each(&self, first: u64, entries: &[EntryBytes]) -> io::Result<bool> {
-        for (number, entry) in entries.iter().enumerate().rev() {
-            let relative = first + number as u64;
-            let Some(mapping) = self.chunk(relative)? else { return Ok(false) };
-            let (words, _) = entry.as_chunks();
-            for (word, bytes) in words.iter().enumerate().rev() {
-                mapping.store(word_of(relative) + word, u32::from_be_bytes(*bytes));
-            }
+    fn store_each(&self, first: u64, mut entries: &[EntryBytes]) -> io::Result<bool> {
+        while !entries.is_empty() {
+            // These are the entries in the last chunk.
+            let last = first + entries.len() as u64 - 1;
+            let start = first.max(last - last % CHUNK_ENTRIES);
+            let (earlier, of_chunk) = entries.split_at((start - first) as usize);
+            let Some(mapping) = self.chunk(start)? else { return Ok(false) };
+            mapping.store_backwards(word_of(start), of_chunk.as_flattened().as_chunks().0);
+            entries = earlier;
         }
         Ok(true)
     }
@@ -270,6 +271,23 @@ fn word_of(relative: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_batch_is_stored_across_two_mappings() {
+        let index = MappedIndex::new(fs::file_of(&[]), Access::ReadWrite, 2 * CHUNK_ENTRIES);
+        let numbers = CHUNK_ENTRIES - 2..CHUNK_ENTRIES + 3;
+        let entry = |number: u64| Entry {
+            relative: RelativeOffset(number as u32),
+            position: Position(number << 20),
+        };
+        let entries = Vec::from_iter(numbers.clone().map(|number| entry(number).to_bytes()));
+        index.reserve(0, numbers.end, false).expect("room");
+
+        index.store(numbers.start, &entries).expect("stored");
+
+        let loaded = numbers.filter_map(|number| index.load(number)).map(Entry::to_bytes);
+        assert_eq!(Vec::from_iter(loaded), entries);
+    }
 
     #[test]
     fn entries_beyond_the_quota_of_mappings_are_stored_and_loaded_all_the_same() {

@@ -9,9 +9,10 @@
 //! in other processes use positioned reads.
 #![expect(unsafe_code, reason = "mapping a file needs it; see the contract above")]
 
-use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::{io, slice};
 
 use memmap2::{MmapAsRawDesc, MmapOptions, MmapRaw, UncheckedAdvice};
 
@@ -45,6 +46,14 @@ impl Mapping {
         self.word(word).store(value.to_be(), Ordering::Release);
     }
 
+    /// Stores `bytes` from word `first` on, beginning with the last word. Panics if the mapping is shorter.
+    #[inline]
+    pub(in crate::log) fn store_backwards(&self, first: usize, bytes: &[[u8; WORD_BYTES]]) {
+        for (word, bytes) in self.words(first..first + bytes.len()).iter().zip(bytes).rev() {
+            word.store(u32::from_be_bytes(*bytes).to_be(), Ordering::Release);
+        }
+    }
+
     /// Tells the system that the first `words` words aren't needed in memory for now.
     pub fn release(&self, words: usize) {
         if let Mapping::File(file) = self {
@@ -54,9 +63,14 @@ impl Mapping {
 
     #[inline]
     fn word(&self, word: usize) -> &AtomicU32 {
+        &self.words(word..word + 1)[0]
+    }
+
+    #[inline]
+    fn words(&self, range: Range<usize>) -> &[AtomicU32] {
         match self {
-            Mapping::File(file) => file.word(word),
-            Mapping::Memory(words) => &words[word],
+            Mapping::File(file) => file.words(range),
+            Mapping::Memory(words) => &words[range],
         }
     }
 }
@@ -83,13 +97,17 @@ impl MappedFile {
         Ok(MappedFile { raw })
     }
 
-    fn word(&self, word: usize) -> &AtomicU32 {
-        assert!(word < self.raw.len() / WORD_BYTES, "word {word} is outside of the mapping");
-        let address = self.raw.as_mut_ptr().wrapping_add(word * WORD_BYTES).cast::<u32>();
-        // SAFETY: the address lies inside the mapping, as checked, which lives as long as `self`. It
-        // is aligned: mappings start at a page and words follow each other. All access in this
+    #[inline]
+    fn words(&self, Range { start, end }: Range<usize>) -> &[AtomicU32] {
+        assert!(
+            start <= end && end <= self.raw.len() / WORD_BYTES,
+            "a word is outside of the mapping"
+        );
+        let address = self.raw.as_mut_ptr().wrapping_add(start * WORD_BYTES).cast::<AtomicU32>();
+        // SAFETY: the words lie inside the mapping, as checked, which lives as long as `self`. They
+        // are aligned: mappings start at a page and words follow each other. All access in this
         // process goes through here and is atomic; a read-only mapping is only ever loaded from.
-        unsafe { AtomicU32::from_ptr(address) }
+        unsafe { slice::from_raw_parts(address, end - start) }
     }
 
     fn release(&self, n_bytes: usize) {
