@@ -7,10 +7,11 @@ use std::process::Command;
 
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::messages::create_acls_request::AclCreation;
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::{
-    AlterUserScramCredentialsRequest, ApiKey, CreateAclsRequest, DeleteAclsRequest,
-    DeleteAclsResponse, DescribeAclsRequest,
+    AlterUserScramCredentialsRequest, ApiKey, CreateAclsRequest, CreateTopicsRequest,
+    DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest, TopicName,
 };
 use rustix::process::Signal;
 
@@ -31,7 +32,9 @@ const MATCH: i8 = 2;
 const LITERAL: i8 = 3;
 const PREFIXED: i8 = 4;
 const READ: i8 = 3;
+const CREATE: i8 = 5;
 const ALTER: i8 = 7;
+const DESCRIBE_CONFIGS: i8 = 10;
 const ALLOW: i8 = 3;
 
 const SALT: &str = "a-salt-that-nobody-may-see";
@@ -212,6 +215,25 @@ fn bad_rules_and_those_beyond_the_limit_are_not_stored() {
     };
     assert!(results.iter().all(is_rejected), "{:?}", results[0]);
     assert_eq!(listed(&wire), [rule("good")]);
+}
+
+#[test]
+fn the_creator_of_a_topic_needs_another_rule_to_see_its_settings() {
+    let server = standalone(&[]);
+    let ann = Wire::new(server.login_at(&server.servers.kafka[0], "ann"), 5);
+    let sees_settings = |operation: i8, name: &str| {
+        assert_eq!(create(&root(&server, 0), vec![rule("new.").with_operation(operation)])[0].0, 0);
+        let topic = CreatableTopic::default()
+            .with_name(TopicName(text(name)))
+            .with_num_partitions(1)
+            .with_replication_factor(1);
+        let response = ann.call(&CreateTopicsRequest::default().with_topics(vec![topic]));
+        let created = only(&response.topics);
+        assert_eq!(created.error_code, 0, "{created:?}");
+        created.configs.as_ref().is_some_and(|configs| !configs.is_empty())
+    };
+    assert!(!sees_settings(CREATE, "new.first"));
+    assert!(sees_settings(DESCRIBE_CONFIGS, "new.second"));
 }
 
 #[test]

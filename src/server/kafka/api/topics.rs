@@ -46,7 +46,9 @@ pub(super) async fn create(
         out.string(name).since(7, |out| out.uuid(log.map_or(0, topic_id)));
         out.outcome(Resource::Topic(name), &result).message(&result);
         out.since(5, |out| {
-            let Some(created) = created else { return out.i32(-1).i16(-1).count(0) };
+            // As in Kafka, the right to create a topic doesn't include seeing its settings.
+            let visible = created.filter(|it| call.caller.may(&it.topic, Need::SeeSettings));
+            let Some(created) = visible else { return out.i32(-1).i16(-1).count(0) };
             // A cluster with an older node has left the definition out.
             let definition = log.map_or(&created.definition, |log| &log.definition);
             let n_replicas = nodes.replicas(definition.n_replicas).len();
