@@ -41,6 +41,12 @@ impl Advice {
         let advice = format!(
             "{restore_all}. If the backup lacks them, stop the server, and run `proglog repair` for this log"
         );
+        if finding.foreign.is_some() {
+            return format!(
+                "{advice}. If the server rejects a file that you know to be the right one, stop it, and delete \
+                 logs/scrub.json"
+            );
+        }
         let Some(topic) = topic_of(finding) else { return advice };
 
         let irreplaceable = self.irreplaceable.lock();

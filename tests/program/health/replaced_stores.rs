@@ -128,6 +128,7 @@ async fn a_foreign_store_that_damages_its_log_is_never_taken_for_the_right_one()
     assert_unreadable(&servers, "noticed").await;
     wait_for_damaged_files(&servers, 0, 1).await;
     assert!(servers.end(0, Signal::TERM));
+    assert!(servers.said(0).contains("delete logs/scrub.json"), "{}", servers.said(0));
     fs::copy(&source, &unnoticed).expect("copied");
 
     start(&mut servers, 0).await;
