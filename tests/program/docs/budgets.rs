@@ -37,7 +37,7 @@ const BUDGETS: &[(&str, usize)] = &[
     ("retries.md", 900),
     ("search.md", 1850),
     ("security.md", 2320),
-    ("stored-access.md", 650),
+    ("stored-access.md", 660),
     ("test-against.md", 800),
     ("timestamps.md", 350),
     ("topics.md", 2400),
