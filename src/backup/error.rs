@@ -49,6 +49,10 @@ pub(crate) enum BackupError {
     #[error("{} has transactional ids of its own, so it is a server's directory", quoted(backup.as_os_str()))]
     DirectoryOfServer { backup: PathBuf },
 
+    /// The destination has stored ACL rules or users, and nothing in common with the source.
+    #[error("{} has the stored ACL rules or users of another server", quoted(backup.as_os_str()))]
+    OtherServersAccess { backup: PathBuf },
+
     /// `mismatch.rs` has the reasons.
     #[error("the backup of {log} doesn't match the start of the source's log: {reason}")]
     Mismatch { log: LogName, offsets: Range<Offset>, reason: String },
@@ -187,6 +191,7 @@ impl BackupError {
             BackupError::AllExcluded => (ErrorClass::Usage, "usage"),
             BackupError::BackupOfKafka { .. }
             | BackupError::DirectoryOfServer { .. }
+            | BackupError::OtherServersAccess { .. }
             | BackupError::Mismatch { .. }
             | BackupError::NothingInCommon { .. } => (ErrorClass::Precondition, "backup_mismatch"),
             BackupError::Gap { .. }

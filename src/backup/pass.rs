@@ -227,6 +227,11 @@ impl<'a> BackupPass<'a> {
     ) -> Result<Option<LogName>, BackupError> {
         let is_first_attempt = n_attempts == 1;
         let catalog = self.own(self.backup.catalog())?;
+        // The pass ends by removing stored rules and users, which must not happen to an unrelated server's.
+        if !catalog.access().is_empty() && !self.recognizes_source(&catalog)? {
+            return Err(BackupError::OtherServersAccess { backup: self.path.to_owned() });
+        }
+
         let only = self.options.only.as_ref();
         // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.
         let cut = self.source.cut(only)?;
@@ -286,8 +291,8 @@ impl<'a> BackupPass<'a> {
     }
 
     /// Removes the rules and users of a server that has run on the backup. Nothing updates them here, so the next
-    /// takeover would revive those that the source has deleted since. They stay after any failure but damage, since the
-    /// destination may then be another server's directory, named by mistake.
+    /// takeover would revive those that the source has deleted since. They stay after any failure but damage, since that
+    /// server may then have records of its own, and may still be needed.
     fn clear_access(&self, catalog: &Catalog, outcome: &Outcome) -> Result<(), BackupError> {
         let is_of_source = outcome.failures.iter().all(|it| it.class() == ErrorClass::Damaged);
         if is_of_source && !catalog.access().is_empty() {

@@ -398,6 +398,9 @@ fn a_served_directory_loses_its_rules_and_users_only_if_it_becomes_a_backup() {
     let unrelated = work.path().join("unrelated");
     run(&unrelated, &["topics", "create", "other"]).expect("created");
     back_up(&unrelated, &served).expect_err("the two have nothing in common");
+    let one_log = ["backup", served.to_str().expect("text"), "--log", "other"];
+    let refusal = run(&unrelated, &one_log).expect_err("one log is no different");
+    assert!(refusal.contains("users of another server"), "{refusal}");
     assert!(has_user(), "a mistyped destination has LOST its users");
 
     let successor = work.path().join("successor");
