@@ -112,6 +112,15 @@ impl CatalogReader {
         !is_new && !Bounds::is_end_saved(&dir)
     }
 
+    /// Saves the start of a log that has several segments and no bounds. Nobody may open it for writing meanwhile.
+    pub(crate) fn save_missing_start(&self, log: &LogEntry) -> Result<(), LogError> {
+        let listing = self.file.folder.log_dir(&log.name, log.id).list()?;
+        if listing.has_bounds || listing.segments.len() < 2 {
+            return Ok(());
+        }
+        self.read(log)?.save_start()
+    }
+
     /// Opens a log for reading.
     ///
     /// # Errors

@@ -153,6 +153,11 @@ impl LogReader {
         Ok(Bounds::load(&self.dir)?.and_then(|bounds| bounds.missing_before(oldest)))
     }
 
+    /// Saves the start of a log that has no bounds. Nobody may open it for writing meanwhile.
+    pub(super) fn save_start(&self) -> Result<(), LogError> {
+        Bounds::without_end(self.view.segments_start()).save(&self.dir)
+    }
+
     /// Saves the bounds of a log that needs no recovery, and has no saved end. Nobody may open it for writing meanwhile.
     pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
         let first = self.lost_start()?.map_or(self.view.segments_start(), |lost| lost.start);

@@ -79,6 +79,7 @@ impl LocalLogSet {
         let LocalLogSetConfig { retention, packing, hold_bytes, .. } = config;
         let directory = Arc::new(Directory::new(logs, log_config, config, storage.waits.clone())?);
         report(&directory);
+        save_missing_starts(&directory);
         let owner = Some(Arc::clone(&directory) as _);
         let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
@@ -265,6 +266,17 @@ fn report(directory: &Directory) {
                 "named logs, cursors and retention are stopped: {error}; {}",
                 error.hint()
             );
+        }
+    }
+}
+
+/// Saves the starts of the named logs that a restore or an older version has left without bounds. Such a log may never
+/// be opened, and a backup would then take its deleted oldest segment for the work of retention.
+fn save_missing_starts(directory: &Directory) {
+    let Some(catalog) = directory.cached() else { return };
+    for entry in catalog.logs().filter(|entry| !entry.name.is_default()) {
+        if let Err(error) = directory.logs.catalog().save_missing_start(entry) {
+            tracing::debug!(log = entry.name.as_str(), %error, "the log's start isn't saved");
         }
     }
 }

@@ -189,6 +189,19 @@ fn pruning_tells_a_deleted_oldest_segment_from_a_truncated_one_beside_a_server_a
 }
 
 #[test]
+fn pruning_keeps_a_deleted_oldest_segment_of_a_log_that_its_server_has_never_opened() {
+    let place = Place::new();
+    place.run("logs create t --segment-bytes 1KiB").success();
+    append(&place, "t", 7, "");
+    place.run("backup copy").success();
+
+    let _server = place.serve_with(FLAGS);
+    remove_matching(&dir_of(&place.log(), "t"), "0.");
+    place.run("backup copy --prune").success();
+    assert_eq!(offsets_in(&path(&place, "copy"))["t"][0], 0, "PRUNED");
+}
+
+#[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_backup_gets_all_that_a_server_can_read_whichever_files_are_gone() {
     // Each log has the segments 0, 2 and 4. A server keeps the last one open, unless it has closed the log.
