@@ -109,11 +109,6 @@ impl<T> RwLock<T> {
         matches!(self.0.try_read(), Err(std::sync::TryLockError::WouldBlock))
     }
 
-    /// For a thread that must not wait. Returns `None` if a writer has the lock or waits for it, or if it is poisoned.
-    pub(crate) fn try_read(&self) -> Option<RwLockReadGuard<'_, T>> {
-        self.0.try_read().ok()
-    }
-
     /// For optional work, which is skipped if the lock is held or poisoned.
     pub(crate) fn try_write(&self) -> Option<RwLockWriteGuard<'_, T>> {
         self.0.try_write().ok()

@@ -32,7 +32,7 @@ mod stream;
 use std::sync::Arc;
 
 use crate::log::base::format::frame::MIN_FRAME_BYTES;
-use crate::log::base::system::fs::{ReadMode, StorageFile};
+use crate::log::base::system::fs::StorageFile;
 use crate::log::base::types::Position;
 
 pub(crate) use entry::ENTRY_BYTES;
@@ -91,26 +91,6 @@ impl Index {
     pub(in crate::log) fn exact_by_reading(&self, relative: u64) -> Option<Position> {
         let entry = read_entry(self.file()?, relative).ok().flatten()?;
         self.checked(relative, entry)
-    }
-
-    /// Like [`Index::exact_by_reading`] for an index of `n_entries`, but doesn't wait for the entries that are only in
-    /// memory, because their lock is held while the index is written.
-    pub(in crate::log) fn exact_without_waiting(
-        &self,
-        relative: u64,
-        n_entries: u64,
-        mode: ReadMode,
-    ) -> Option<Position> {
-        if let Index::Mapped(index) = self
-            && let Some(entry) = index.try_held_entry(relative)
-        {
-            return Some(entry.position);
-        }
-        let mut bytes = EntryBytes::default();
-        mode.read(self.file()?, &mut bytes, relative * ENTRY_BYTES, n_entries * ENTRY_BYTES)
-            .ok()?;
-        let entry = Entry::from_bytes(bytes);
-        (u64::from(entry.relative.0) == relative).then_some(entry.position)
     }
 
     fn file(&self) -> Option<&dyn StorageFile> {

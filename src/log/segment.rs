@@ -32,11 +32,9 @@
 //! | `sizes`, `record_summary` | sizes and times, for retention |
 //! | `own_store`, `lost_store`, `withheld` | stores that were removed or replaced from outside |
 //! | `known_position` | reads a frame for recovery and `verify` |
-//! | `dropped_elsewhere` | leaves closing a file to a thread that may wait for the disk |
 
 mod all_frames;
 mod batch_lookup;
-pub(in crate::log) mod dropped_elsewhere;
 mod known_position;
 mod lost_store;
 pub(in crate::log) mod open_files;

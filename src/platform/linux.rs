@@ -1,21 +1,20 @@
 //! The forms of the calls for Linux.
 
 use std::fs::File;
-use std::io::{self, IoSliceMut};
+use std::io;
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::AtomicU32;
 
 use rustix::fs::{
-    Advice, FallocateFlags, OFlags, fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, statfs,
+    Advice, FallocateFlags, OFlags, fadvise, fallocate, fcntl_setfl, fstatfs, statfs,
 };
-use rustix::io::{ReadWriteFlags, preadv2};
 use rustix::thread::futex;
 
 #[cfg(feature = "program")]
 pub(super) use self::server::*;
-pub(super) use super::libc_calls::{is_cached, is_only_handle, start_writeback};
+pub(super) use super::libc_calls::{is_only_handle, start_writeback};
 
 // The numbers by which `statfs` names file systems.
 const EXT: u32 = 0xEF53;
@@ -41,18 +40,6 @@ pub(super) fn evict(file: &File, range: Range<u64>) -> io::Result<()> {
     // The length 0 would stand for the rest of the file.
     let Some(len) = NonZeroU64::new(range.end.saturating_sub(range.start)) else { return Ok(()) };
     Ok(fadvise(file, range.start, Some(len), Advice::DontNeed)?)
-}
-
-pub(super) fn keep_access_time(file: &File) -> io::Result<()> {
-    Ok(fcntl_setfl(file, fcntl_getfl(file)? | OFlags::NOATIME)?)
-}
-
-pub(super) fn read_without_waiting(
-    file: &File,
-    buffer: &mut [u8],
-    position: u64,
-) -> io::Result<usize> {
-    Ok(preadv2(file, &mut [IoSliceMut::new(buffer)], position, ReadWriteFlags::NOWAIT)?)
 }
 
 pub(super) fn bypass_cache(file: &File) -> io::Result<()> {

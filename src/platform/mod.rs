@@ -60,16 +60,6 @@ switched! {
     /// Drops the clean pages of a range from the page cache, or fails with `Unsupported`.
     fn evict(file: &File, range: Range<u64>) -> io::Result<()>;
 
-    /// Keeps the reads of an open file from changing its access time, or fails. Only the file's owner may do that.
-    fn keep_access_time(file: &File) -> io::Result<()>;
-
-    /// Whether all pages of a range are in the page cache, or fails with `Unsupported`. Linux can tell from 6.5 on,
-    /// but isn't asked under a filter of system calls.
-    fn is_cached(file: &File, range: Range<u64>) -> io::Result<bool>;
-
-    /// Reads once, or fails with `WouldBlock` instead of waiting for a page or a lock. May start to read missing pages.
-    fn read_without_waiting(file: &File, buffer: &mut [u8], position: u64) -> io::Result<usize>;
-
     /// Lets the aligned reads of an open file bypass the page cache, or fails if the file system can't do that.
     fn bypass_cache(file: &File) -> io::Result<()>;
 

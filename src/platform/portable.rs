@@ -29,18 +29,6 @@ pub(super) fn evict(_: &File, _: Range<u64>) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
-pub(super) fn keep_access_time(_: &File) -> io::Result<()> {
-    Err(ErrorKind::Unsupported.into())
-}
-
-pub(super) fn is_cached(_: &File, _: Range<u64>) -> io::Result<bool> {
-    Err(ErrorKind::Unsupported.into())
-}
-
-pub(super) fn read_without_waiting(_: &File, _: &mut [u8], _: u64) -> io::Result<usize> {
-    Err(ErrorKind::Unsupported.into())
-}
-
 pub(super) fn bypass_cache(_: &File) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }

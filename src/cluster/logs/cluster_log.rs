@@ -205,13 +205,6 @@ impl LocalCopy for ClusterLog {
         Ok(replica.with_log(&self.log, |log| work(&log.committed()))?)
     }
 
-    fn try_with_records(&self, work: impl FnOnce(&CommittedLog)) {
-        if self.frontend.member.check_not_diverged().is_ok() {
-            let replica = self.frontend.member.consensus.replica();
-            replica.try_with_log(&self.log, |log| work(&log.committed()));
-        }
-    }
-
     /// "Out of range" names the end of the log, and an open transaction may have ended. So only a record below this
     /// node's stable offset needs no read index.
     async fn read_barrier(&self, offset: Option<Offset>) -> Result<(), ServiceError> {

@@ -161,15 +161,6 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
         RwLockWriteGuard::downgrade(exclusive).log().map_or(Err(LogError::Closed), work)
     }
 
-    /// Like [`OpenLogs::with_log`], but never waits. Does nothing unless the log is open, and isn't about to be closed.
-    pub(crate) fn try_with_log(&self, log: &L, work: impl FnOnce(&Log)) {
-        let files = log.as_ref();
-        if let Some(open) = files.lock.try_read().as_deref().and_then(Files::log) {
-            files.last_use.store(self.started.elapsed().as_nanos() as u64, Ordering::Relaxed);
-            work(open);
-        }
-    }
-
     /// Counts a log as open, and closes the least recently used ones beyond the limit. Returns whether there were any.
     fn make_room_for(&self, log: &Arc<L>, close_idle: impl Fn(&L, &mut Files)) -> bool {
         let id = L::as_ref(log).id;

@@ -153,11 +153,6 @@ impl MappedIndex {
         self.held.lock().get(relative)
     }
 
-    /// Like [`MappedIndex::held_entry`], but returns `None` instead of waiting for the lock.
-    pub(super) fn try_held_entry(&self, relative: u64) -> Option<Entry> {
-        self.held.try_lock()?.get(relative)
-    }
-
     /// Writes the held entries below number `end`.
     pub(in crate::log) fn write_held(&self, end: u64) -> io::Result<()> {
         let mut held = self.held.lock();

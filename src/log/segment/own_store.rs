@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::log::base::format::frame::{self, PREFIX_BYTES, TAG_CRC};
 use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{Access, ReadMode, StorageFile, read_full};
+use crate::log::base::system::fs::{Access, StorageFile, read_full};
 use crate::log::base::types::{CorruptReason, Offset};
 use crate::log::frames::long_frame;
 
@@ -39,7 +39,7 @@ impl FirstFrame {
         let mut prefix = [0; PREFIX_BYTES as usize];
         read_full(store, &mut prefix, 0).ok()?;
         let n_bytes = u32::try_from(frame::frame_len(prefix).ok()?).ok()?;
-        let checksum = read_checksum(store, n_bytes, ReadMode::Blocking, n_bytes.into())?;
+        let checksum = read_checksum(store, n_bytes)?;
         Some(FirstFrame { n_bytes, checksum })
     }
 
@@ -64,11 +64,11 @@ fn checksum_in([tag, checksum @ ..]: [u8; TAIL_BYTES]) -> Option<u32> {
     (tag == TAG_CRC).then_some(u32::from_le_bytes(checksum))
 }
 
-/// The checksum of a first frame that takes `n_bytes`, in a store whose content ends at `end`.
-fn read_checksum(store: &dyn StorageFile, n_bytes: u32, mode: ReadMode, end: u64) -> Option<u32> {
+/// The checksum of a first frame that takes `n_bytes`.
+fn read_checksum(store: &dyn StorageFile, n_bytes: u32) -> Option<u32> {
     let position = u64::from(n_bytes).checked_sub(TAIL_BYTES as u64)?;
     let mut tail = [0; TAIL_BYTES];
-    mode.read(store, &mut tail, position, end).ok().filter(|n_read| *n_read == TAIL_BYTES)?;
+    read_full(store, &mut tail, position).ok().filter(|n_read| *n_read == TAIL_BYTES)?;
     checksum_in(tail)
 }
 
@@ -81,20 +81,15 @@ pub(crate) struct OwnStore {
 }
 
 impl OwnStore {
-    /// Whether one short read shows that the store passes. Its content ends at `end`.
-    pub(in crate::log) fn is_confirmed(
-        self,
-        store: &dyn StorageFile,
-        mode: ReadMode,
-        end: u64,
-    ) -> bool {
-        self.first.is_none_or(|it| read_checksum(store, it.n_bytes, mode, end) == Some(it.checksum))
+    /// Whether one short read shows that the store passes.
+    pub(in crate::log) fn is_confirmed(self, store: &dyn StorageFile) -> bool {
+        self.first.is_none_or(|it| read_checksum(store, it.n_bytes) == Some(it.checksum))
     }
 
     /// Says so if the store is foreign. A failed read proves nothing.
     pub(in crate::log) fn find_foreign(self, store: &dyn StorageFile) -> Option<CorruptReason> {
         let first = self.first?;
-        if self.is_confirmed(store, ReadMode::Blocking, first.n_bytes.into()) {
+        if self.is_confirmed(store) {
             return None;
         }
         let found = FirstFrame::read(store)?;

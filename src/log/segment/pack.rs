@@ -20,7 +20,7 @@ use crate::log::base::format::pack::{
     Table,
 };
 use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{Access, ReadMode, StorageFile, read_full};
+use crate::log::base::system::fs::{Access, StorageFile, read_full};
 use crate::log::base::types::{CorruptReason, LogError, Offset};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::long_frame;
@@ -166,11 +166,10 @@ impl Pack {
 
     /// The nearest block at or before `offset` that the table leads to, or else the first one.
     fn span_before(&self, offset: Offset) -> io::Result<Span> {
-        let entry = |number| self.entry(number, ReadMode::Blocking);
-        let mut low = self.count_entries_up_to(offset, entry)?;
+        let mut low = self.count_entries_up_to(offset)?;
         let mut step = 1;
         while low > 1 {
-            match self.block_at(entry(low - 1)?.position) {
+            match self.block_at(self.entry(low - 1)?.position) {
                 Ok(block) if block.header.offsets.start <= offset => return Ok(Span::Block(block)),
                 Err(FrameError::Io(error)) => return Err(error),
                 Ok(_) | Err(FrameError::Corrupt(_)) => {}
@@ -182,23 +181,18 @@ impl Pack {
     }
 
     /// Where the table says that a block begins with exactly this offset. That block isn't checked.
-    pub(in crate::log) fn position_of(&self, offset: Offset, mode: ReadMode) -> Option<u64> {
-        let entry = |number| self.entry(number, mode);
-        let last = entry(self.count_entries_up_to(offset, entry).ok()?.checked_sub(1)?).ok()?;
+    pub(in crate::log) fn position_of(&self, offset: Offset) -> Option<u64> {
+        let last = self.entry(self.count_entries_up_to(offset).ok()?.checked_sub(1)?).ok()?;
         (last.offset == offset).then_some(last.position)
     }
 
     /// The number of the table's entries whose blocks begin at or before `offset`.
-    fn count_entries_up_to(
-        &self,
-        offset: Offset,
-        entry: impl Fn(u64) -> io::Result<BlockStart>,
-    ) -> io::Result<u64> {
+    fn count_entries_up_to(&self, offset: Offset) -> io::Result<u64> {
         let mut low = 0;
         let (_, mut high) = self.entries();
         while low < high {
             let middle = low + (high - low) / 2;
-            if entry(middle)?.offset <= offset { low = middle + 1 } else { high = middle }
+            if self.entry(middle)?.offset <= offset { low = middle + 1 } else { high = middle }
         }
         Ok(low)
     }
@@ -210,10 +204,10 @@ impl Pack {
         (self.head.table_position + start, n_entries)
     }
 
-    fn entry(&self, number: u64, mode: ReadMode) -> io::Result<BlockStart> {
+    fn entry(&self, number: u64) -> io::Result<BlockStart> {
         let mut bytes = [0; TABLE_ENTRY_BYTES as usize];
         let position = self.entries().0 + number * TABLE_ENTRY_BYTES;
-        mode.read(&*self.store, &mut bytes, position, self.len)?;
+        read_full(&*self.store, &mut bytes, position)?;
         let entry = u128::from_be_bytes(bytes);
         Ok(BlockStart { offset: Offset((entry >> 64) as u64), position: entry as u64 })
     }

@@ -5,7 +5,6 @@
 //! length before compression, which is all that is known while they are built. In either case, no single batch is
 //! larger without compression than the consumer's limits, so it never exceeds what the client is willing to decompress.
 
-use crate::log::fs::ReadMode;
 use crate::log::{BatchCodec, LogError, Offset, RunEnd, Scan, ScanItem, StoredBatch};
 use crate::service::{Arrival, ColdAttempt, LogHandle, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches, plain_bytes, wire_bytes};
@@ -19,8 +18,6 @@ pub(super) struct PartitionRead {
     pub(super) options: BatchOptions,
     /// `None` if the consumer gets no stored batch as it is.
     pub(super) stored: Option<StoredBatchRule>,
-    /// The batches that [`PartitionRead::read_cached`] has taken before it gave up, and the offset after them.
-    pub(super) begun: Option<(BatchWriter, Offset)>,
 }
 
 /// Which stored batches a consumer can take as they are.
@@ -80,37 +77,12 @@ impl Fetched {
 }
 
 impl PartitionRead {
-    /// Reads without waiting for the disk. Returns `None` unless all that is to be sent are stored batches in memory.
-    /// Other records take too much CPU time for a thread that serves connections.
-    pub(super) fn read_cached(&mut self) -> Option<Fetched> {
-        let rule = self.stored?;
-        let meter = self.log.meter();
-        let started = meter.start();
-        let fetched = self.log.try_scan(self.from, |mut scan| {
-            let mut writer = BatchWriter::new(self.options, 0);
-            let left_out_bytes = write_in_place(&mut scan, rule, ReadMode::CachedOnly, &mut writer);
-            let next = scan.position();
-            let is_at_end = !writer.is_empty() && next >= self.stable;
-            let Some(left_out_bytes) = left_out_bytes.or(is_at_end.then_some(0)) else {
-                if !writer.is_empty() {
-                    self.begun = Some((writer, next));
-                }
-                return None;
-            };
-            Some(Fetched { batches: writer.finish(), next, left_out_bytes, ..Fetched::default() })
-        })?;
-        meter.count_read(started, fetched.batches.n_records, fetched.batches.content_bytes);
-        Some(fetched)
-    }
-
     /// Reads from this server's files, which blocks the thread. Returns `None` if the first record can't be read there.
-    pub(super) fn read_local(&mut self) -> Option<Fetched> {
+    pub(super) fn read_local(&self) -> Option<Fetched> {
         let meter = self.log.meter();
         let started = meter.start();
-        let (mut begun, from) = self.begun.take().unzip();
-        let fetched = self.log.blocking_scan(from.unwrap_or(self.from), |scan| {
-            write_all(scan, self.stored, begun.take().unwrap_or_else(|| self.new_writer()))
-        })?;
+        let write = |scan| write_all(scan, self.stored, self.new_writer());
+        let fetched = self.log.blocking_scan(self.from, write)?;
         meter.count_read(started, fetched.batches.n_records, fetched.batches.content_bytes);
         Some(fetched)
     }
@@ -155,7 +127,7 @@ impl PartitionRead {
     }
 }
 
-/// Adds the records of a scan to those that `writer` has, as far as they fit.
+/// Writes the records of a scan, as far as they fit.
 fn write_all(
     mut scan: Scan,
     stored: Option<StoredBatchRule>,
@@ -163,8 +135,7 @@ fn write_all(
 ) -> Result<Fetched, LogError> {
     // A consumer with the smallest limit still gets past one aborted record.
     scan.limit_skipping(writer.room().max(1) as u64);
-    let left_out_bytes =
-        stored.and_then(|rule| write_in_place(&mut scan, rule, ReadMode::Blocking, &mut writer));
+    let left_out_bytes = stored.and_then(|rule| write_in_place(&mut scan, rule, &mut writer));
     let (next, left_out_bytes) = match left_out_bytes {
         Some(left_out_bytes) => (scan.position(), left_out_bytes),
         None => write_frames(&mut scan, stored, &mut writer)?,
@@ -178,11 +149,10 @@ fn write_all(
 fn write_in_place(
     scan: &mut Scan,
     rule: StoredBatchRule,
-    mode: ReadMode,
     writer: &mut BatchWriter,
 ) -> Option<usize> {
     loop {
-        let (next, end) = writer.push_run(&mut scan.batch_run(mode)?, |batch| rule.allows(batch));
+        let (next, end) = writer.push_run(&mut scan.batch_run()?, |batch| rule.allows(batch));
         scan.skip_to(next.unwrap_or(scan.position()));
         match end {
             RunEnd::EndOfSegment => {}

@@ -87,18 +87,6 @@ impl LogHandle {
         result
     }
 
-    /// Like [`LogHandle::blocking_scan`], but returns `None` instead of waiting for the log. `work` must not wait for
-    /// the disk either, as it does if it reads a record from the scan.
-    pub(crate) fn try_scan<T>(
-        &self,
-        from: Offset,
-        mut work: impl FnMut(Scan) -> Option<T>,
-    ) -> Option<T> {
-        let mut result = None;
-        self.copy.as_ref()?.try_scan(from, &mut |scan| result = work(scan));
-        result
-    }
-
     /// Calls `work` with a scan of evicted records, and never waits for the bucket. Returns `None` if the record at
     /// `from` isn't evicted.
     pub(crate) async fn with_cold_scan<T: Send + 'static>(
@@ -235,8 +223,6 @@ trait AnyCopy: Send + Sync {
         work: &mut dyn FnMut(Scan) -> Result<(), LogError>,
     ) -> Result<(), ServiceError>;
 
-    fn try_scan(&self, from: Offset, work: &mut dyn FnMut(Scan));
-
     /// `None` if the log has no evicted records.
     fn first_local(&self) -> Option<Offset>;
 
@@ -282,14 +268,6 @@ impl<L: LocalCopy + Send> AnyCopy for L {
         work: &mut dyn FnMut(Scan) -> Result<(), LogError>,
     ) -> Result<(), ServiceError> {
         self.blocking_with_records(|log| work(log.scan(from)?))
-    }
-
-    fn try_scan(&self, from: Offset, work: &mut dyn FnMut(Scan)) {
-        self.try_with_records(|log| {
-            if let Ok(scan) = log.scan(from) {
-                work(scan);
-            }
-        });
     }
 
     fn first_local(&self) -> Option<Offset> {

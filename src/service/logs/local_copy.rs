@@ -47,9 +47,6 @@ pub(crate) trait LocalCopy: Sync {
         work: impl FnOnce(&CommittedLog) -> Result<(), LogError>,
     ) -> Result<(), ServiceError>;
 
-    /// Like [`LocalCopy::blocking_with_records`], but never waits. Does nothing unless the log can be read at once.
-    fn try_with_records(&self, work: impl FnOnce(&CommittedLog));
-
     /// Like `CommitLog::frames`, in either form.
     fn frames_as(
         &self,

@@ -203,10 +203,6 @@ impl LocalCopy for LocalLog {
         let _wait = self.storage.waits.begin();
         Ok(self.slot.with_log(|log| work(&log.appended()))?)
     }
-
-    fn try_with_records(&self, work: impl FnOnce(&CommittedLog)) {
-        self.slot.try_with_log(|log| work(&log.appended()));
-    }
 }
 
 impl CommitLog for LocalLog {

@@ -120,7 +120,7 @@ fn compare_readers(n_records: usize, older_flag: &str) {
 fn a_fetch_reads_a_batch_only_once_although_a_single_record_follows() {
     let broker = start(&[]);
     let batch = Batch::of(&compressible(4 * N_RECORDS));
-    // The connection's thread takes the batch, and has to leave the single record to a thread that may block.
+    // The batch is read straight into the response, and the scan goes on with the single record.
     let offset = send(&broker, &batch);
     send(&broker, &Batch::of(&compressible(1)));
     let read_bytes = || {

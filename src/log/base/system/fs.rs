@@ -14,7 +14,6 @@ mod write_behind;
 
 pub use interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
 pub use os::OsFileSystem;
-pub(crate) use whole::ReadMode;
 pub(in crate::log) use whole::{copy, read_full, reserve, write_full, write_zeros};
 
 pub use super::mmap::Mapping;

@@ -40,15 +40,6 @@ impl Replica {
         done.inspect_err(|error| self.note_damage(log, error))
     }
 
-    /// Like [`Replica::with_log`], but never waits. Does nothing unless the log is open.
-    pub(crate) fn try_with_log(&self, log: &AppliedLog, work: impl FnOnce(&Log)) {
-        self.open.try_with_log(log, |open| {
-            if log.check_exists().is_ok() {
-                work(open);
-            }
-        });
-    }
-
     fn open_log(&self, log: &AppliedLog, closed: &Files) -> Result<Arc<Log>, LogError> {
         log.check_exists()?;
         self.check_working()?;

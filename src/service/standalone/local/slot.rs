@@ -220,14 +220,6 @@ impl Slot {
         done.inspect_err(|error| owner.note_damage(error))
     }
 
-    /// Like [`Slot::with_log`], but never waits. Does nothing unless the log is open, has an owner, and hasn't ended.
-    pub(in crate::service) fn try_with_log(&self, work: impl FnOnce(&Log)) {
-        let has_ended = self.state.borrow().end.is_some();
-        if !has_ended && let Some(owner) = &self.owner {
-            owner.open_logs().try_with_log(self, work);
-        }
-    }
-
     /// Works with the log if it is open. That doesn't count as a use.
     pub(in crate::service) fn if_open<T>(&self, work: impl FnOnce(&Log) -> T) -> Option<T> {
         self.files.lock.read().log().map(work)

@@ -223,7 +223,7 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     /// The errors of `pread`.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
     /// Like [`StorageFile::read_at`], but only from memory: it never waits for the disk. The content of the file ends
-    /// at `end`. This only saves a server a switch of threads, so a file system needn't support it.
+    /// at `end`. proglog doesn't call this method, which exists for programs that already implement it.
     ///
     /// # Errors
     /// `WouldBlock` if the bytes aren't in memory; `Unsupported` if the file system can't tell.

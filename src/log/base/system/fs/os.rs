@@ -16,9 +16,6 @@ use super::{reclaim, write_behind};
 use crate::log::base::system::mmap::{MappedFile, Mapping};
 use crate::platform;
 
-/// Reading a cached page may make Linux read ahead, by up to twice the device's `read_ahead_kb`.
-const READ_AHEAD_BYTES: u64 = 2 << 20;
-
 /// The file system of the operating system.
 ///
 /// A new file gets the owner and the group of the stores beside it, or else of its directory, and no wider mode. Root
@@ -81,11 +78,7 @@ impl FileSystem for OsFileSystem {
         if access != Access::Read {
             write_behind::prepare();
         }
-        Ok(Arc::new(OsFile {
-            file: Arc::new(file.into()),
-            keeps_access_time: OnceLock::new(),
-            keeps_unused_blocks: OnceLock::new(),
-        }))
+        Ok(Arc::new(OsFile { file: Arc::new(file.into()), keeps_unused_blocks: OnceLock::new() }))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
@@ -164,8 +157,6 @@ fn id_of(metadata: &Metadata) -> FileId {
 #[derive(Debug)]
 struct OsFile {
     file: Arc<File>,
-    /// Set by the first read from memory.
-    keeps_access_time: OnceLock<bool>,
     keeps_unused_blocks: OnceLock<bool>,
 }
 
@@ -188,20 +179,6 @@ impl StorageFile for OsFile {
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         self.file.read_at(buffer, position)
-    }
-
-    /// A read that doesn't wait for its pages can still block in two ways: it may queue requests for missing pages
-    /// while the disk's queue is full, and a new access time may wait for the journal. So both are ruled out first.
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64, end: u64) -> io::Result<usize> {
-        if !self.keeps_access_time.get_or_init(|| platform::keep_access_time(&self.file).is_ok()) {
-            return Err(io::ErrorKind::Unsupported.into());
-        }
-        let read_to = position.saturating_add(buffer.len() as u64);
-        let ahead_to = read_to.saturating_add(READ_AHEAD_BYTES).min(end).max(read_to);
-        if !platform::is_cached(&self.file, position..ahead_to)? {
-            return Err(io::ErrorKind::WouldBlock.into());
-        }
-        platform::read_without_waiting(&self.file, buffer, position)
     }
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<usize> {

@@ -23,33 +23,6 @@ pub(in crate::log) fn read_full(
     Ok(n_read)
 }
 
-/// Whether a read may wait for the disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ReadMode {
-    Blocking,
-    /// The read fails unless all of its bytes are in memory.
-    CachedOnly,
-}
-
-impl ReadMode {
-    /// Like [`read_full`], for a file whose content ends at `end`.
-    pub(in crate::log) fn read(
-        self,
-        file: &dyn StorageFile,
-        buffer: &mut [u8],
-        position: u64,
-        end: u64,
-    ) -> io::Result<usize> {
-        match self {
-            ReadMode::Blocking => read_full(file, buffer, position),
-            ReadMode::CachedOnly => match file.read_cached_at(buffer, position, end)? {
-                n_read if n_read == buffer.len() => Ok(n_read),
-                _ => Err(ErrorKind::WouldBlock.into()),
-            },
-        }
-    }
-}
-
 /// Writes all of `bytes`.
 pub(in crate::log) fn write_full(
     file: &dyn StorageFile,

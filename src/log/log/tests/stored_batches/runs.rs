@@ -4,7 +4,7 @@ use super::damage::flip;
 use super::*;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::fs::{Access, FileSystem, OsFileSystem, ReadMode};
+use crate::log::fs::{Access, FileSystem};
 use crate::log::single::writing::writer::Role;
 use crate::log::{BatchRun, CommitPolicy, PackOptions, RunEnd, ScanItem, SyncPolicy};
 
@@ -29,7 +29,7 @@ fn take_all(run: Option<BatchRun>, max_len: usize) -> (Vec<Taken>, RunEnd) {
 }
 
 fn by_run(log: &Log, from: Offset, max_len: usize) -> (Vec<Taken>, RunEnd) {
-    take_all(log.scan(from).unwrap().batch_run(ReadMode::Blocking), max_len)
+    take_all(log.scan(from).unwrap().batch_run(), max_len)
 }
 
 /// The batches that a scan returns before its first single record or error.
@@ -124,7 +124,7 @@ fn a_run_ends_when_the_tail_is_truncated() {
     let config = LogConfig { commit: CommitPolicy::Explicit, ..LogConfig::default() };
     let log = open(&MemoryDisk::new(true), config).unwrap();
     append_large(&log, 3);
-    let mut run = log.scan(Offset(0)).unwrap().batch_run(ReadMode::Blocking).unwrap();
+    let mut run = log.scan(Offset(0)).unwrap().batch_run().unwrap();
     let mut buffer = Vec::new();
     let end = run.read_next(&mut buffer, 0, usize::MAX).unwrap().end;
     log.truncate_after(Offset(110)).unwrap();
@@ -145,40 +145,4 @@ fn a_run_finds_the_batches_that_a_node_has_not_synced_yet() {
     let (taken, end) = by_run(&log, Offset(110), usize::MAX);
     assert!(taken == by_scan(&log, Offset(110)));
     assert_eq!((taken.len(), end), (2, RunEnd::EndOfSegment));
-}
-
-#[test]
-fn a_run_from_memory_neither_opens_a_file_nor_starts_to_read_one() {
-    let dir = tempfile::tempdir().unwrap();
-    let open_store = || OsFileSystem.open(&dir.path().join("0.store"), Access::Read).unwrap();
-    let from_memory = |log: &Log| {
-        take_all(log.scan(Offset(0)).unwrap().batch_run(ReadMode::CachedOnly), usize::MAX).0
-    };
-    let log = Log::open(dir.path(), LogConfig::default()).unwrap();
-    append_large(&log, 3);
-    let all = by_scan(&log, Offset(0));
-    if let Err(error) = open_store().read_cached_at(&mut [0], 0, 1) {
-        // The page was just written. Ext4 has to find it, but OverlayFS and ZFS, for example, cache it elsewhere.
-        let file = std::fs::File::open(dir.path().join("0.store")).unwrap();
-        let is_missed = error.kind() == std::io::ErrorKind::WouldBlock;
-        assert!(!(is_missed && crate::platform::is_overwritten_in_place(&file)), "{error}");
-        assert!(from_memory(&log).is_empty());
-        return eprintln!("this system can't read from memory only: {error}");
-    }
-    assert!(from_memory(&log) == all);
-
-    pack(&log);
-    drop(log);
-    let log = Log::open(dir.path(), LogConfig::default()).unwrap();
-    assert!(from_memory(&log).is_empty(), "the pack is opened");
-    assert!(by_run(&log, Offset(0), usize::MAX).0 == all && from_memory(&log) == all);
-
-    let store = open_store();
-    store.evict(0..1 << 30).unwrap();
-    assert!(from_memory(&log).is_empty());
-    // A page counts as cached from the moment at which it is requested from the disk.
-    let file = std::fs::File::open(dir.path().join("0.store")).unwrap();
-    for position in (0..store.len().unwrap()).step_by(4096) {
-        assert!(!crate::platform::is_cached(&file, position..position + 1).unwrap());
-    }
 }

@@ -3,11 +3,8 @@
 //! A run ends before anything else: another kind of frame, a transaction that isn't committed, damage, or a failed
 //! read. It reports no errors. The scan continues there, and deals with all of that.
 //!
-//! Invariants
-//! - A batch is returned only if its checksum holds in the caller's buffer, and the scan would return all of its
-//!   records.
-//! - With [`ReadMode::CachedOnly`], a run opens and closes no file, touches no mapping, and takes no lock that is held
-//!   while the disk is used.
+//! Invariant: a batch is returned only if its checksum holds in the caller's buffer, and the scan would return all of
+//! its records.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,9 +13,8 @@ use super::Scan;
 use crate::log::base::format::frame::{self, PREFIX_BYTES};
 use crate::log::base::format::pack::{BlockHeader, BlockKind};
 use crate::log::base::format::stored_batch::{CHECKSUM_FIELD_BYTES, StoredFrame, has_mark};
-use crate::log::base::system::fs::ReadMode;
+use crate::log::base::system::fs::read_full;
 use crate::log::base::types::Offset;
-use crate::log::segment::dropped_elsewhere::DroppedElsewhere;
 use crate::log::segment::open_files::OpenFiles;
 use crate::log::single::reading::isolation::ReadAction;
 use crate::log::single::reading::view::View;
@@ -35,8 +31,7 @@ const PREFIX: usize = PREFIX_BYTES as usize;
 pub(crate) struct BatchRun {
     view: Arc<View>,
     n_truncations: u64,
-    files: DroppedElsewhere<OpenFiles>,
-    mode: ReadMode,
+    files: Arc<OpenFiles>,
     /// The visible offsets that are left in the segment, and the positions of the frames that are left.
     offsets: Range<Offset>,
     positions: Range<u64>,
@@ -67,29 +62,26 @@ pub(crate) enum RunEnd {
 
 impl Scan {
     /// Returns `None` unless a stored batch seems to hold the next record. The run doesn't move the scan.
-    pub(crate) fn batch_run(&self, mode: ReadMode) -> Option<BatchRun> {
+    pub(crate) fn batch_run(&self) -> Option<BatchRun> {
         let visible_end = self.visible_end();
         // The scan of a `LogReader` has to check that each segment still belongs to its log.
         if self.view.is_reopened || !(self.view.first_readable()..visible_end).contains(&self.at) {
             return None;
         }
 
-        let segments = DroppedElsewhere::new(self.view.segments());
+        let segments = self.view.segments();
         let segment = segments.holding(self.at)?;
-        let files = DroppedElsewhere::new(match mode {
-            ReadMode::Blocking => segment.files().ok()?,
-            ReadMode::CachedOnly => segment.files_if_open()?,
-        });
-        if !segment.own_store().is_confirmed(&*files.store, mode, segment.extent().end) {
+        let files = segment.files().ok()?;
+        if !segment.own_store().is_confirmed(&*files.store) {
             return None;
         }
 
         let (positions, end) = match &files.pack {
-            Some(pack) => (pack.position_of(self.at, mode)?..pack.blocks_end(), pack.head.end),
+            Some(pack) => (pack.position_of(self.at)?..pack.blocks_end(), pack.head.end),
             None => {
                 let extent = segment.extent();
                 let relative = self.at.since(segment.base);
-                let start = files.index.exact_without_waiting(relative, extent.n_records, mode)?;
+                let start = files.index.exact_by_reading(relative)?;
                 (start.0..extent.end, segment.base.plus(extent.n_records))
             }
         };
@@ -98,7 +90,6 @@ impl Scan {
             view: Arc::clone(&self.view),
             n_truncations: self.n_truncations,
             files,
-            mode,
             offsets: self.at..end.min(visible_end),
             positions,
             first_bytes: 0,
@@ -187,11 +178,10 @@ impl BatchRun {
     }
 
     fn read(&self, bytes: &mut [u8], position: u64) -> Option<()> {
-        let end = self.positions.end;
-        if position.checked_add(bytes.len() as u64)? > end {
+        if position.checked_add(bytes.len() as u64)? > self.positions.end {
             return None;
         }
-        let n_read = self.mode.read(&*self.files.store, bytes, position, end).ok()?;
+        let n_read = read_full(&*self.files.store, bytes, position).ok()?;
         (n_read == bytes.len()).then_some(())
     }
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
-use tokio::task::coop::consume_budget;
 
 use crate::log::{BatchCodec, LogId, Offset, StoredFeature};
 use crate::server::kafka::call::Call;
@@ -132,16 +131,9 @@ impl Attempt {
     }
 
     /// Reads all partitions. Switching to a thread that may block costs more than a short read, so the attempt stays
-    /// on the connection's thread while it finds stored batches in memory. It then stays on the other thread until a
-    /// partition needs the bucket or a peer.
+    /// on that thread until a partition needs the bucket or a peer.
     pub(super) async fn read_all(mut self) -> Result<Attempt, ServiceError> {
-        while let Some(mut first) = self.next_read() {
-            if let Some(fetched) = first.read.read_cached() {
-                self.add_records(first, fetched);
-                // A fetch of many partitions lets other connections have the thread now and then.
-                consume_budget().await;
-                continue;
-            }
+        while let Some(first) = self.next_read() {
             let (caller, _is_waiting) = oneshot::channel();
             let ended = spawn_blocking(move || (self.read_local(first, &caller), self)).await;
             let (failed, attempt) =
@@ -285,7 +277,7 @@ impl Attempt {
         let takes_stored =
             !options.is_append_time && (codec.is_some() || self.has_uncompressed_batches);
         let stored = takes_stored.then_some(StoredBatchRule { codec, max_bytes });
-        PartitionRead { log: log.clone(), from, stable, options, stored, begun: None }
+        PartitionRead { log: log.clone(), from, stable, options, stored }
     }
 
     const fn room(&self) -> usize {
