@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::subject::Subject;
+use super::verdict_cache::VerdictCache;
 
 /// The caller of one request, or of one Kafka connection.
 #[derive(Debug)]
@@ -18,6 +19,7 @@ pub(crate) struct Identity {
     pub(crate) host: Option<IpAddr>,
     /// Set once a check has failed only because the node doesn't trust the stored rules.
     pub(crate) lacked_trust: AtomicBool,
+    pub(crate) verdicts: VerdictCache,
 }
 
 impl Identity {

@@ -38,6 +38,7 @@ mod text;
 pub mod tls;
 mod token;
 mod users;
+mod verdict_cache;
 mod warning_limit;
 
 pub(crate) use access_error::{AccessError, CredentialKind};

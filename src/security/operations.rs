@@ -2,6 +2,8 @@
 //!
 //! Rules match as in Kafka's `StandardAuthorizer`: a deny rule wins, and without a rule nothing is allowed.
 
+use std::sync::Arc;
+
 use super::identity::Identity;
 use super::need::{Need, Resource};
 use super::subject::ANONYMOUS;
@@ -65,7 +67,7 @@ pub(super) fn ways_to_meet(need: Need, on: Resource<'_>) -> &'static [Operations
 impl Operations {
     pub(super) fn are_allowed(
         self,
-        access: &StoredAccess,
+        access: &Arc<StoredAccess>,
         identity: &Identity,
         on: Resource<'_>,
     ) -> bool {
@@ -73,8 +75,11 @@ impl Operations {
             Operations::Own(operations) => (operations, on),
             Operations::Cluster(operations) => (operations, Resource::Cluster),
         };
-        let rules = rules_of(access, identity, on);
-        operations.iter().all(|operation| allow(&rules, *operation))
+        operations.iter().all(|&operation| {
+            let decide = || allow(&rules_of(access, identity, on), operation);
+            let Resource::Log(log) = on else { return decide() };
+            identity.verdicts.get_or_decide(access, log.topic(), operation, decide)
+        })
     }
 
     /// Names the operations for a denial. `object` describes the resource of the request.

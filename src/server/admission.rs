@@ -81,6 +81,7 @@ impl Remote<'_> {
             certificate_name: self.certificate.map(|it| Arc::clone(&it.whole_name)),
             host: self.address.map(|address| address.ip()),
             lacked_trust: AtomicBool::new(false),
+            verdicts: Default::default(),
         })
     }
 }

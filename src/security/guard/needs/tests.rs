@@ -54,6 +54,7 @@ fn caller(name: &str) -> Identity {
         certificate_name: None,
         host: Some("127.0.0.1".parse().expect("an address")),
         lacked_trust: AtomicBool::new(false),
+        verdicts: Default::default(),
     }
 }
 
