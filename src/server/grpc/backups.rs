@@ -21,6 +21,9 @@ use crate::service::LogHandle;
 use crate::wire::status::with_code;
 use crate::wire::{extended, v1};
 
+/// Only the policy file allows backups.
+const BACKUP: Need = Need::InFile(Action::Consume);
+
 /// The most cursors in one message of the catalog.
 const MAX_CURSORS: usize = 256;
 
@@ -42,8 +45,7 @@ pub(super) async fn catalog(
     let wants_ids = request.get_ref().with_transactional_ids;
     let ids = wants_ids.then(|| id_parts(Arc::clone(&catalog), target::caller(&request)));
     let is_wanted = move |name: &LogName| {
-        only.as_ref().is_none_or(|only| only.covers(name))
-            && caller.may(name, Need::InFile(Action::Consume))
+        only.as_ref().is_none_or(|only| only.covers(name)) && caller.may(name, BACKUP)
     };
     let baselines = catalog.baselines_for_copies();
     let has_stored_access = !catalog.access().is_empty();
@@ -118,15 +120,14 @@ fn id_parts(catalog: Arc<Catalog>, caller: Caller) -> impl Iterator<Item = exten
     })
 }
 
-/// The log that a message names, if the caller may consume it.
-async fn consumed<T>(
+/// The log that a message names, if the caller has the permission for `need` on it.
+async fn permitted<T>(
     service: &LogService,
     request: &Request<T>,
     log: (&str, &str),
+    need: Need,
 ) -> Result<(LogName, LogHandle), Status> {
-    let caller = target::caller(request);
-    let (name, id) =
-        target::named(&service.admission, &caller, log, Need::InFile(Action::Consume))?;
+    let (name, id) = target::named(&service.admission, &target::caller(request), log, need)?;
     let log = service.logs.get(&name, id).await.map_err(|error| status(&error))?;
     Ok((name, log))
 }
@@ -136,7 +137,7 @@ pub(super) async fn outcomes(
     request: Request<extended::GetOutcomesRequest>,
 ) -> Result<extended::GetOutcomesResponse, Status> {
     let message = request.get_ref();
-    let (_, log) = consumed(service, &request, (&message.log, &message.log_id)).await?;
+    let (_, log) = permitted(service, &request, (&message.log, &message.log_id), BACKUP).await?;
     // The caller may have got the log's end from another node, and this one has to be at least as far.
     log.latest_info().await.map_err(|error| status(&error))?;
     let outcomes = ResponseMemory::of(&request)?.read(|| log.outcomes(), Vec::len).await;
@@ -148,7 +149,12 @@ pub(super) async fn frames(
     request: Request<extended::ReadFramesRequest>,
 ) -> Result<extended::ReadFramesResponse, Status> {
     let message = request.get_ref();
-    let (name, log) = consumed(service, &request, (&message.log, &message.log_id)).await?;
+    // A reader that follows a topic asks for an empty range, to learn the tag of the record before it.
+    let is_for_tag = message.offset == message.end_offset
+        && !message.with_producers
+        && !message.only_missing_files;
+    let need = if is_for_tag { Need::Read } else { BACKUP };
+    let (name, log) = permitted(service, &request, (&message.log, &message.log_id), need).await?;
     if message.only_missing_files {
         return missing_files(&log).await;
     }

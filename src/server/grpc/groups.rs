@@ -128,6 +128,34 @@ fn permitted_topic(caller: &Caller, admission: &Admission, topic: &str) -> Resul
     Ok(topic)
 }
 
+/// For each update, whether it is the commit of a group's offset that stored rules allow, although the policy file
+/// allows the caller no cursors. The topic has to be one of the group's already, so that no plain cursor is set.
+pub(super) async fn find_stored_commits(
+    logs: &LogRegistry,
+    admission: &Admission,
+    caller: &Caller,
+    updates: &[extended::CursorUpdate],
+) -> Result<Vec<bool>, Status> {
+    let allowed = Vec::from_iter(updates.iter().map(|update| {
+        let log = admission.log_name(&update.log).ok()?;
+        let is_allowed = update.hold.is_none()
+            && !caller.may_by_file(&log, Need::Read)
+            && caller.may(&log, Need::Read)
+            && caller.may_in_group(&update.cursor, Need::UseGroup);
+        is_allowed.then_some((log, &*update.cursor))
+    }));
+    if allowed.iter().all(Option::is_none) {
+        return Ok(vec![false; updates.len()]);
+    }
+
+    let catalog = set(logs)?.backend.read_barrier().await.map_err(|error| status(&error))?;
+    let is_of_group = |(log, group): (LogName, &str)| {
+        let cursor = catalog.get(&log).ok().and_then(|log| log.cursor(group));
+        catalog.is_group_offset(&log, group) && cursor.is_none_or(|cursor| cursor.is_group)
+    };
+    Ok(allowed.into_iter().map(|update| update.is_some_and(is_of_group)).collect())
+}
+
 /// Checks the group's permission for each of these cursors that is a group's offset.
 pub(super) async fn require_for_cursors(
     logs: &Logs,

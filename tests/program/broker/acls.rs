@@ -27,11 +27,13 @@ const FLAG: &str = "--stored-access";
 /// Kafka's numbers.
 const ANY: i8 = 1;
 const TOPIC: i8 = 2;
+const GROUP: i8 = 3;
 const CLUSTER: i8 = 4;
 const MATCH: i8 = 2;
 const LITERAL: i8 = 3;
 const PREFIXED: i8 = 4;
 const READ: i8 = 3;
+const WRITE: i8 = 4;
 const CREATE: i8 = 5;
 const ALTER: i8 = 7;
 const DESCRIBE_CONFIGS: i8 = 10;
@@ -234,6 +236,32 @@ fn the_creator_of_a_topic_needs_another_rule_to_see_its_settings() {
     };
     assert!(!sees_settings(CREATE, "new.first"));
     assert!(sees_settings(DESCRIBE_CONFIGS, "new.second"));
+}
+
+#[test]
+fn stored_rules_let_the_command_line_follow_a_topic_and_read_for_a_group() {
+    let server = standalone(&[]);
+    let write = rule("t").with_operation(WRITE);
+    let group = rule("g").with_resource_type(GROUP);
+    assert_eq!(create(&root(&server, 0), vec![rule("t"), write, group]).len(), 3);
+    command(&server, "topics create t --partitions 2").expect("created");
+    let as_ann = |words: &str| {
+        let words = format!("{words} {}", server.flags("ann"));
+        block_on(proglog(&Vec::from_iter(words.split(' '))))
+    };
+    let work = tempfile::tempdir().expect("a directory");
+    let lines = write_private(&work, "lines", "first\n");
+    as_ann(&format!("append --topic t --partition 1 {lines}")).expect("appended");
+
+    assert_eq!(as_ann("read --topic t --follow --count 1").as_deref(), Ok("first\n"));
+    assert_eq!(as_ann("read --topic t --group g").as_deref(), Ok("first\n"));
+    assert_eq!(as_ann("read --topic t --group g").as_deref(), Ok(""));
+    assert!(as_ann("read --topic t --group other").is_err_and(|it| it.contains("denied")));
+
+    // A rule for a group allows no plain cursor of that name in another topic.
+    store(&root(&server, 0), &["u"]);
+    command(&server, "topics create u").expect("created");
+    assert!(as_ann("cursors set g 0 --log u").is_err_and(|it| it.contains("denied")));
 }
 
 #[test]

@@ -161,7 +161,10 @@ const METHODS: &[(&str, &[u8], &str)] = &[
     ("DeleteGroupOffsets", b"\n\x06absent\x12\x06absent", DELETE_OFFSETS),
     ("ListCursors", b"\n\x06absent", "file"),
     ("DeleteCursor", b"\n\x06absent", "file"),
-    ("ReadFrames", b"\n\x06absent", "file"),
+    // The fourth field has the end of the range, and the sixth asks for the producers.
+    ("ReadFrames", b"\n\x06absent", "topic:Read"),
+    ("ReadFrames", b"\n\x06absent\x20\x01", "file"),
+    ("ReadFrames", b"\n\x06absent\x30\x01", "file"),
     ("GetOutcomes", b"\n\x06absent", "file"),
     ("AppendToRestore", b"\n\x06absent", "file"),
     ("AbortTransaction", b"\n\x06absent", "file"),
