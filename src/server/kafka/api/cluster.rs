@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::metadata::NO_OPERATIONS;
 use super::nodes::Nodes;
-use super::operations;
+use super::operations::{self, NO_OPERATIONS};
 use crate::log::LogName;
 use crate::server::admission::{Action, Need};
 use crate::server::kafka::call::{Call, partition_entry, partitions, topics};

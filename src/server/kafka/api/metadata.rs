@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::nodes::Nodes;
-use super::operations;
+use super::operations::{self, NO_OPERATIONS};
 use super::topic_ids::{TopicIds, topic_id};
 use super::topics::apply;
 use crate::log::{Catalog, LogName, LogSettings, TopicAction, TopicChange};
@@ -12,9 +12,6 @@ use crate::server::kafka::call::{Call, Resource, partitions, topics};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{TopicRef, WantedOperations};
 use crate::wire::kafka::writer::Writer;
-
-/// The value of an "authorized operations" field which means that the operations aren't listed.
-pub(super) const NO_OPERATIONS: i32 = i32::MIN;
 
 /// A topic of a response.
 struct Described {

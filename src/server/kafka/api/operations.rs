@@ -1,8 +1,10 @@
 //! The "authorized operations" of a topic, a group or the cluster, from which admin tools learn what their user may do.
 
-use super::metadata::NO_OPERATIONS;
 use crate::server::admission::Need;
 use crate::server::kafka::call::Call;
+
+/// The value of an "authorized operations" field which means that the operations aren't listed.
+pub(super) const NO_OPERATIONS: i32 = i32::MIN;
 
 /// The bits of Kafka's operations.
 const READ: i32 = 1 << 3;
