@@ -68,7 +68,8 @@ mod tests {
 
     #[test]
     fn ever_new_topics_stay_within_the_bound() {
-        let (cache, rules) = (VerdictCache::default(), Arc::default());
+        let cache = VerdictCache::default();
+        let rules = Arc::default();
         for number in 0..3 * MAX_TOPICS {
             cache.get_or_decide(&rules, &number.to_string(), Operation::Read, || true);
             assert!(cache.0.lock().topics.len() <= MAX_TOPICS);
