@@ -117,7 +117,11 @@ fn records_that_have_expired_since_do_not_make_a_state_early_enough() {
     server.append(0..10);
     let time = save(&server);
     server.on_server("topics set t --retain-age 1h").success();
-    until("the records have expired", || read(&server).is_empty().then_some(()));
+    until("the records have expired", || {
+        // A read fails if retention overtakes it.
+        let read = server.on_server("read --topic t");
+        (read.exit == Some(0) && read.stdout.is_empty()).then_some(())
+    });
     let words = format!("t --replace --at {time}");
     for flags in ["", " --accept-loss"] {
         assert_fails(
