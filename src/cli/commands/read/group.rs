@@ -86,8 +86,7 @@ impl<'a> Consumer<'a> {
         }
 
         // After a failure the next run has to start here, too, wherever `--offset` points by then.
-        offsets.commit(&partitions)?;
-        offsets.claim_topic(&partitions[0])?;
+        offsets.begin(&partitions)?;
         Ok(Consumer { args, offsets, topic, partitions, remaining: args.count.unwrap_or(u64::MAX) })
     }
 

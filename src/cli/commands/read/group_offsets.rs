@@ -86,8 +86,21 @@ impl<'a> GroupOffsets<'a> {
         }
     }
 
+    /// Commits where the reader starts, and makes the topic one of the group's.
+    pub(super) fn begin(&mut self, partitions: &[Partition]) -> Result<(), Failure> {
+        let first = &partitions[0];
+        match self.commit(partitions) {
+            // Stored rules allow no plain cursors, so a new group has to get its topic first.
+            Err(failure) if failure.code == "permission_denied" && self.is_empty() => {
+                self.reset(first, ResetTo::Offset(first.position()))?;
+                self.commit(partitions)
+            }
+            committed => committed.and_then(|()| self.claim_topic(first)),
+        }
+    }
+
     /// Makes the topic one of the group's. Only a reset does that; until then, its offsets are plain cursors.
-    pub(super) fn claim_topic(&self, first: &Partition) -> Result<(), Failure> {
+    fn claim_topic(&self, first: &Partition) -> Result<(), Failure> {
         let topics = match self.target.group(self.group) {
             Err(failure) if failure.code == "no_such_group" => Vec::new(),
             group => group?.summary.topics,
@@ -95,9 +108,12 @@ impl<'a> GroupOffsets<'a> {
         if topics.iter().any(|it| it.topic == self.topic.as_str()) {
             return Ok(());
         }
-        let to = ResetTo::Shift(0);
+        self.reset(first, ResetTo::Shift(0))
+    }
+
+    fn reset(&self, partition: &Partition, to: ResetTo) -> Result<(), Failure> {
         let options =
-            ResetOptions { to, partition: Some(first.number()), dry_run: false, force: false };
+            ResetOptions { to, partition: Some(partition.number()), dry_run: false, force: false };
         self.target.reset_group(self.group, self.topic, options).map(drop)
     }
 
