@@ -228,7 +228,10 @@ impl<'a> BackupPass<'a> {
         let is_first_attempt = n_attempts == 1;
         let catalog = self.own(self.backup.catalog())?;
         // The pass ends by removing stored rules and users, which must not happen to an unrelated server's.
-        if !catalog.access().is_empty() && !self.recognizes_source(&catalog)? {
+        if !catalog.access().is_empty()
+            && !self.recognizes_source(&catalog)?
+            && !self.has_restored(&catalog)?
+        {
             return Err(BackupError::OtherServersAccess { backup: self.path.to_owned() });
         }
 

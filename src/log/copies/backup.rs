@@ -104,7 +104,9 @@ impl BackupDir {
         let default = Arc::new(Log::recover(dir, lock, config(first_offset), Role::Standalone)?);
         let logs = LogSet::beside(&default)?.with_max_logs(u64::MAX).appending_changes();
         // A directory with only an empty default log counts as a new backup, too. A server may have created that log.
-        if default.append_offset() == Offset(0) && logs.list()?.n_named() == 0 {
+        // With stored rules or users, it is still that server's, and the backup will be refused.
+        let is_unused = |it: Arc<Catalog>| it.n_named() == 0 && it.access().is_empty();
+        if default.append_offset() == Offset(0) && is_unused(logs.list()?) {
             default.dir().mark_incomplete()?;
         }
         let has_marked_batches = AtomicBool::new(false);
