@@ -322,7 +322,7 @@ impl extended::logs_server::Logs for LogService {
             groups::find_stored_commits(&self.logs, &self.admission, &caller, &messages).await?;
 
         let mut updates = Vec::new();
-        for (message, &is_commit) in messages.into_iter().zip(&are_commits) {
+        for (message, is_commit) in messages.into_iter().zip(are_commits) {
             let log = (&*message.log, &*message.log_id);
             let need = if is_commit { Need::Read } else { CURSORS };
             let (name, id) = target::named(&self.admission, &caller, log, need)?;
@@ -338,7 +338,7 @@ impl extended::logs_server::Logs for LogService {
                 Some(cursor_update::Expected::ExpectNone(false)) | None => Expected::Any,
             };
             let extended::CursorUpdate { cursor, offset, note, hold, .. } = message;
-            let is_foreign = !is_commit && !caller.may_in_group(&cursor, CURSORS);
+            let is_foreign = !caller.may_in_group(&cursor, Need::UseGroup);
             updates.push((
                 name,
                 id,
@@ -353,8 +353,8 @@ impl extended::logs_server::Logs for LogService {
             ));
         }
 
-        let others = updates.iter().zip(&are_commits).filter(|(_, is_commit)| !**is_commit);
-        let cursors = others.map(|((log, _, update), _)| (log, &*update.name)).collect();
+        let foreign = updates.iter().filter(|(_, _, update)| update.is_foreign);
+        let cursors = foreign.map(|(log, _, update)| (log, &*update.name)).collect();
         groups::require_for_cursors(self.set()?, &caller, cursors).await?;
         let released = updates.iter().filter(|(_, _, update)| update.hold == Some(false));
         let released = released.map(|(log, _, update)| (log, &*update.name)).collect();
