@@ -97,6 +97,13 @@ impl Writer {
         if self.is_flexible { self.i8(0) } else { self }
     }
 
+    /// Ends a flexible structure with one tagged field, which holds an error code. The tag is below 128.
+    pub(crate) fn end_with_tagged_error(&mut self, tag: u8, code: ErrorCode) -> &mut Writer {
+        let n_fields = 1;
+        let n_bytes = 2;
+        self.raw(&[n_fields, tag, n_bytes]).i16(code.number)
+    }
+
     /// Writes a compact length: a varint of the length plus one, since 0 stands for null.
     fn compact(&mut self, length: usize) -> &mut Writer {
         let mut rest = length + 1;

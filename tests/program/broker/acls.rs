@@ -232,7 +232,10 @@ fn the_creator_of_a_topic_needs_another_rule_to_see_its_settings() {
         let response = ann.call(&CreateTopicsRequest::default().with_topics(vec![topic]));
         let created = only(&response.topics);
         assert_eq!(created.error_code, 0, "{created:?}");
-        created.configs.as_ref().is_some_and(|configs| !configs.is_empty())
+        let has_settings = created.configs.as_ref().is_some_and(|configs| !configs.is_empty());
+        let reason = if has_settings { 0 } else { code::TOPIC_AUTHORIZATION_FAILED };
+        assert_eq!(created.topic_config_error_code, reason);
+        has_settings
     };
     assert!(!sees_settings(CREATE, "new.first"));
     assert!(sees_settings(DESCRIBE_CONFIGS, "new.second"));
@@ -240,7 +243,10 @@ fn the_creator_of_a_topic_needs_another_rule_to_see_its_settings() {
 
 #[test]
 fn stored_rules_let_the_command_line_follow_a_topic_and_read_for_a_group() {
-    let server = standalone(&[]);
+    let policy = format!("{POLICY}p, bob, t, consume\n");
+    let server = Guarded::start_by(&policy, |flags| {
+        block_on(Servers::standalone(&[flags, &[FLAG]].concat()))
+    });
     let write = rule("t").with_operation(WRITE);
     let group = rule("g").with_resource_type(GROUP);
     assert_eq!(create(&root(&server, 0), vec![rule("t"), write, group]).len(), 3);
@@ -257,6 +263,14 @@ fn stored_rules_let_the_command_line_follow_a_topic_and_read_for_a_group() {
     assert_eq!(as_ann("read --topic t --group g").as_deref(), Ok("first\n"));
     assert_eq!(as_ann("read --topic t --group g").as_deref(), Ok(""));
     assert!(as_ann("read --topic t --group other").is_err_and(|it| it.contains("denied")));
+
+    // The file allows the topic, and a stored rule the group.
+    let of_bob = rule("h").with_resource_type(GROUP).with_principal(text("User:bob"));
+    assert_eq!(create(&root(&server, 0), vec![of_bob])[0].0, 0);
+    let words = format!("read --topic t --group h {}", server.flags("bob"));
+    for expected in ["first\n", ""] {
+        assert_eq!(block_on(proglog(&Vec::from_iter(words.split(' ')))).as_deref(), Ok(expected));
+    }
 
     // A rule for a group allows no plain cursor of that name in another topic.
     store(&root(&server, 0), &["u"]);
@@ -407,6 +421,21 @@ fn a_revoked_administrator_cannot_restore_its_rule_through_a_node_that_lags() {
     let outcome = ann.try_receive().map(|mut it| it.skip_throttle_time().skip(4).outcome());
     assert_ne!(outcome, Some(Ok(())));
     assert!(listed(&root(&server, 0)).is_empty(), "REVIVED");
+}
+
+#[test]
+fn a_backup_leaves_a_server_with_users_but_no_topic_as_it_is() {
+    let mut server = standalone(&[]);
+    store_user(root(&server, 0), "ann");
+    server.servers.end(0, Signal::TERM);
+    let served = server.servers.log_dir(0);
+    let work = tempfile::tempdir().expect("a directory");
+    let [from, to] = [work.path(), &served].map(|dir| dir.to_str().expect("text"));
+
+    block_on(proglog(&["--dir", from, "topics", "create", "other"])).expect("created");
+    block_on(proglog(&["--dir", from, "backup", to])).expect_err("the two have nothing in common");
+    assert!(has_secret(&contents(&served), &[]), "a mistyped destination has LOST its users");
+    block_on(proglog(&["--dir", to, "read"])).expect("it isn't marked as an incomplete copy");
 }
 
 #[test]

@@ -40,15 +40,20 @@ pub(super) async fn create(
 
     let nodes = Nodes::of(call);
     let table = nodes.topic_settings(call);
-    out.throttle(2).array(results, |out, (name, result)| {
+    out.throttle(2).values(results, |out, (name, result)| {
         let created = result.as_ref().ok();
         let log = created.and_then(|created| catalog.as_ref()?.get(&created.topic).ok());
         out.string(name).since(7, |out| out.uuid(log.map_or(0, topic_id)));
         out.outcome(Resource::Topic(name), &result).message(&result);
+
+        // As in Kafka, the right to create a topic doesn't include seeing its settings. The tagged field 0 says so.
+        let is_hidden = |it: &Created| !call.caller.may(&it.topic, Need::SeeSettings);
+        if out.version >= 5 && created.is_some_and(is_hidden) {
+            out.i32(-1).i16(-1).count(0);
+            return out.end_with_tagged_error(0, code::TOPIC_AUTHORIZATION_FAILED);
+        }
         out.since(5, |out| {
-            // As in Kafka, the right to create a topic doesn't include seeing its settings.
-            let visible = created.filter(|it| call.caller.may(&it.topic, Need::SeeSettings));
-            let Some(created) = visible else { return out.i32(-1).i16(-1).count(0) };
+            let Some(created) = created else { return out.i32(-1).i16(-1).count(0) };
             // A cluster with an older node has left the definition out.
             let definition = log.map_or(&created.definition, |log| &log.definition);
             let n_replicas = nodes.replicas(definition.n_replicas).len();
@@ -58,7 +63,8 @@ pub(super) async fn create(
                 out.string(config.name).string(&config.value).bool(config.is_read_only);
                 out.i8(config.source).bool(is_sensitive)
             })
-        })
+        });
+        out.end()
     });
 }
 
