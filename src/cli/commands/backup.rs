@@ -85,7 +85,8 @@ pub(crate) struct BackupArgs {
 
     /// Compress the sealed segments of the default log, and of named logs without a setting of their own
     ///
-    /// It also rewrites batches of lz4 and snappy. A server with --retain-bytes needs that, or it keeps fewer records.
+    /// This flag also rewrites batches of lz4 and snappy. A server with --retain-bytes needs that, or it keeps fewer
+    /// records.
     #[arg(long)]
     compress: bool,
 

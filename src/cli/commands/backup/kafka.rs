@@ -53,8 +53,8 @@ pub(super) struct KafkaArgs {
 
     /// Log in to --kafka with the token that this shell command prints: for OAuth, or Amazon's IAM
     ///
-    /// It needs security.protocol=SASL_SSL in --kafka-config. The command runs again before the token ends, and has 30s
-    /// each time. Its standard error is dropped, because that may show the token.
+    /// The login needs security.protocol=SASL_SSL in --kafka-config. The command runs again before the token ends, and
+    /// has 30s each time. Its standard error is dropped, because that may show the token.
     #[arg(long, env = "PROGLOG_KAFKA_TOKEN_COMMAND", value_name = "COMMAND")]
     kafka_token_command: Option<String>,
 
