@@ -72,8 +72,10 @@ impl Watched {
         let mut logs = Vec::with_capacity(n_partitions);
         let mut missing = Vec::new();
         for (name, partitions) in topics {
-            let numbers = self.numbers.get(name);
-            let numbers = numbers.filter(|_| call.led_topic(name, Need::Read).is_ok());
+            let numbers = match self.numbers.get(name) {
+                Some(numbers) if call.led_topic(name, Need::Read).is_ok() => Some(numbers),
+                _ => None,
+            };
             let mut unknown = Vec::new();
             for FetchPartition { index, .. } in partitions {
                 let number = numbers.and_then(|numbers| numbers.get(index));

@@ -85,9 +85,9 @@ async fn measure(
     }
     // The other interfaces show the disk's size and free space only in the metrics, so this needs the same permission.
     let default = LogName::default();
+    if !call.caller.may(&default, Need::InFile(Action::Metrics)) {
+        return Ok((sizes, None));
+    }
     let log = call.set.handle(&default, None).await.ok();
-    let disk = log
-        .filter(|_| call.caller.may(&default, Need::InFile(Action::Metrics)))
-        .and_then(|it| it.info().disk);
-    Ok((sizes, disk))
+    Ok((sizes, log.and_then(|it| it.info().disk)))
 }
