@@ -17,11 +17,11 @@ pub(super) use crate::wire::kafka as protocol;
 pub(super) mod protocol;
 
 use protocol::batch::RecordBatch;
-use protocol::compressor::compress_batches;
 use protocol::fetched::{BatchOptions, BatchWriter};
 use protocol::oversized::OversizedRequest;
 use protocol::reader::Reader;
 use protocol::request::{Header, Produce, Request};
+use protocol::writer::Writer;
 
 /// Takes `bytes` as a request in either encoding, and as a batch whose length and checksum are set right.
 ///
@@ -114,8 +114,13 @@ fn check_batch(bytes: &Bytes) {
     let options = BatchOptions { max_bytes: usize::MAX, ..BatchOptions::default() };
     let mut writer = BatchWriter::new(options, 0);
     stored.for_each(|record| writer.push(&record).expect("there is no limit"));
-    let plain = writer.finish().bytes;
-    let compressed = compress_batches(BatchCodec::ALL[bytes.len() % 4], &plain);
+    let mut batches = writer.finish();
+    let plain = batches.bytes.clone();
+    batches.compress(BatchCodec::ALL[bytes.len() % 4]);
+    let mut response = Writer::bare();
+    response.owned_bytes(batches.bytes, batches.pieces);
+    // The batches follow their length.
+    let compressed = Vec::from_iter(response.parts().iter().flat_map(|it| it.to_vec()).skip(4));
     for fetched in [plain, compressed] {
         assert_eq!(decode(&fetched.into()).as_ref(), Some(&records), "records come through");
     }

@@ -13,8 +13,9 @@ use super::partition_read::Found;
 use crate::log::BatchCodec;
 use crate::service::ServiceError;
 use crate::service::blocking::spawn_blocking;
-use crate::wire::kafka::compressor::{MIN_BYTES, compress_batches};
+use crate::wire::kafka::compressor::MIN_BYTES;
 use crate::wire::kafka::error_code::Failure;
+use crate::wire::kafka::fetched::Batches;
 
 /// The compressions of one response. Those that still wait for a permit end when this is dropped.
 pub(super) struct Compressions {
@@ -22,7 +23,7 @@ pub(super) struct Compressions {
     permits: Arc<Semaphore>,
     /// The positions of the partitions that are to be compressed if the response is sent.
     planned: Vec<(usize, BatchCodec)>,
-    started: JoinSet<Option<(usize, Vec<u8>)>>,
+    started: JoinSet<Option<(usize, Batches)>>,
 }
 
 impl Compressions {
@@ -43,13 +44,14 @@ impl Compressions {
             if fetched.batches.n_bytes - fetched.batches.stored_bytes < MIN_BYTES {
                 continue;
             }
-            let uncompressed = mem::take(&mut fetched.batches.bytes);
+            let mut batches = mem::take(&mut fetched.batches);
             let permits = Arc::clone(&self.permits);
             self.started.spawn(async move {
                 let permit = permits.acquire_owned().await;
                 let compress = move || {
                     let _permit = permit;
-                    (position, compress_batches(codec, &uncompressed))
+                    batches.compress(codec);
+                    (position, batches)
                 };
                 spawn_blocking(compress).await.ok()
             });
@@ -66,7 +68,7 @@ impl Compressions {
             let failed = || ServiceError::Internal { message: "compressing a fetch failed".into() };
             let (position, compressed) = ended.ok().flatten().ok_or_else(failed)?;
             if let Ok((_, fetched)) = &mut found[position] {
-                fetched.batches.bytes = compressed;
+                fetched.batches = compressed;
             }
         }
         Ok(())

@@ -9,6 +9,10 @@ use crate::log::{BatchCodec, LogError, Offset, RunEnd, Scan, ScanItem, StoredBat
 use crate::service::{Arrival, ColdAttempt, LogHandle, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches, plain_bytes, wire_bytes};
 
+/// After this many stored batches in a row, a scan tries to read the next ones in place. A try takes two dozen reads,
+/// so it doesn't pay where stored batches alternate with other records.
+const BATCHES_BEFORE_RUN: usize = 8;
+
 /// What a fetch wants of a partition.
 pub(super) struct PartitionRead {
     pub(super) log: LogHandle,
@@ -144,7 +148,7 @@ fn write_all(
     Ok(Fetched { batches: writer.finish(), skipped_bytes, next, left_out_bytes, download: None })
 }
 
-/// Takes the stored batches that the scan begins with, and moves it past them. If the next one doesn't fit, returns its
+/// Takes the stored batches that are next in the scan, and moves it past them. If the next one doesn't fit, returns its
 /// size. Otherwise the scan has to go on.
 fn write_in_place(
     scan: &mut Scan,
@@ -153,7 +157,9 @@ fn write_in_place(
 ) -> Option<usize> {
     loop {
         let (next, end) = writer.push_run(&mut scan.batch_run()?, |batch| rule.allows(batch));
-        scan.skip_to(next.unwrap_or(scan.position()));
+        if let Some(next) = next {
+            scan.skip_to(next);
+        }
         match end {
             RunEnd::EndOfSegment => {}
             RunEnd::NeedsScan => return None,
@@ -173,6 +179,7 @@ fn write_frames(
     rule: Option<StoredBatchRule>,
     writer: &mut BatchWriter,
 ) -> Result<(Offset, usize), LogError> {
+    let mut n_batches_in_row: usize = 0;
     loop {
         // A batch that doesn't fit waits for the next fetch, unless this response would have no records at all.
         let takes_whole = |batch: &StoredBatch| {
@@ -181,6 +188,7 @@ fn write_frames(
         };
         match scan.next_item(takes_whole) {
             Some(Ok(ScanItem::Record(record))) => {
+                n_batches_in_row = 0;
                 if let Err(n_bytes) = writer.push(&record) {
                     return Ok((record.offset, n_bytes));
                 }
@@ -192,6 +200,13 @@ fn write_frames(
                 // The next batch is probably as large. Reading it only to leave it out would double the work.
                 if wire_bytes(&stored.batch.summary) > writer.room() {
                     break;
+                }
+                n_batches_in_row += 1;
+                if n_batches_in_row.is_multiple_of(BATCHES_BEFORE_RUN)
+                    && let Some(rule) = rule
+                    && let Some(left_out_bytes) = write_in_place(scan, rule, writer)
+                {
+                    return Ok((scan.position(), left_out_bytes));
                 }
             }
             Some(Err(error)) if writer.is_empty() => return Err(error),

@@ -5,7 +5,7 @@ use std::io::Write;
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
 use super::batch::RecordBatch;
-use super::batch_header::{CHECKSUMMED_AT, HEADER_BYTES, seal, take_batch};
+use super::batch_header::{CHECKSUMMED_AT, HEADER_BYTES, seal};
 use super::framing::XERIAL_HEADER;
 use crate::log::BatchCodec;
 
@@ -15,25 +15,19 @@ pub(crate) const MIN_BYTES: usize = 512;
 /// The size of a block of snappy, and of the sample that decides whether gzip is tried.
 const BLOCK_BYTES: usize = 32 << 10;
 
-/// Compresses each of these batches that is uncompressed, and gains from it.
-pub(crate) fn compress_batches(codec: BatchCodec, mut batches: &[u8]) -> Vec<u8> {
-    let mut out = Vec::new();
-    while let Some(batch) = take_batch(&mut batches) {
-        let (header, records) = batch.split_at(HEADER_BYTES);
-        let compressed =
-            if RecordBatch::is_compressed_in(batch) { None } else { compress(codec, records) };
-        let Some(compressed) = compressed else {
-            out.extend_from_slice(batch);
-            continue;
-        };
-        let start = out.len();
-        out.extend_from_slice(header);
-        out.extend_from_slice(&compressed);
-        // The codec is in the second byte of the attributes, which are the first field that the checksum covers.
-        out[start + CHECKSUMMED_AT + 1] |= codec as u8;
-        seal(&mut out[start..]);
+/// Compresses a batch where it is, if it is uncompressed and gains from that. Returns its length afterwards.
+pub(super) fn compress_batch(codec: BatchCodec, batch: &mut [u8]) -> usize {
+    if RecordBatch::is_compressed_in(batch) {
+        return batch.len();
     }
-    out
+    let Some(compressed) = compress(codec, &batch[HEADER_BYTES..]) else { return batch.len() };
+
+    let batch = &mut batch[..HEADER_BYTES + compressed.len()];
+    batch[HEADER_BYTES..].copy_from_slice(&compressed);
+    // The codec is in the second byte of the attributes, which are the first field that the checksum covers.
+    batch[CHECKSUMMED_AT + 1] |= codec as u8;
+    seal(batch);
+    batch.len()
 }
 
 /// Returns `None` if the records should be sent as they are, because compressing them saves less than a sixteenth.

@@ -1,10 +1,10 @@
 //! Writes the record batches of a fetch response. A stored batch only gets a new header. Other batches are built from
 //! the stored records, which are borrowed from their frames.
 
+mod batches;
 mod in_place;
 
-use std::ops::Range;
-
+pub(crate) use self::batches::Batches;
 use super::batch_header::{
     APPEND_TIME_BIT, BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT,
 };
@@ -131,23 +131,6 @@ pub(crate) struct BatchOptions {
     pub(crate) is_append_time: bool,
 }
 
-/// Finished batches. Without records there are none, because an empty batch breaks some clients.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Batches {
-    pub(crate) bytes: Vec<u8>,
-    /// The place of each batch, if the buffer has other bytes, too. Only stored batches are left like that.
-    pub(crate) pieces: Vec<Range<usize>>,
-    /// The length that counts towards the limits of a fetch. Batches that were built may still be compressed.
-    pub(crate) n_bytes: usize,
-    /// The part of that length which belongs to stored batches. Those are sent as they are.
-    pub(crate) stored_bytes: usize,
-    pub(crate) n_records: u64,
-    /// How many of the records are in stored batches.
-    pub(crate) n_stored_records: u64,
-    /// The bytes of keys, values and headers.
-    pub(crate) content_bytes: u64,
-}
-
 /// Builds batches from records in the order of their offsets, which may have gaps.
 ///
 /// The records normally become one batch. With `LogAppendTime`, clients give all records of a batch the same time, so
@@ -159,11 +142,13 @@ pub(crate) struct BatchWriter {
     open: Option<(BatchHeader, usize)>,
     /// About how many records there are, for the size of the buffer.
     n_expected: usize,
+    /// The bytes between the batches that were read in place. They count towards the limit, so the buffer needn't grow.
+    gap_bytes: usize,
 }
 
 impl BatchWriter {
     pub(crate) fn new(options: BatchOptions, n_expected: usize) -> BatchWriter {
-        BatchWriter { options, batches: Batches::default(), open: None, n_expected }
+        BatchWriter { options, batches: Batches::default(), open: None, n_expected, gap_bytes: 0 }
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
@@ -194,7 +179,7 @@ impl BatchWriter {
         fetched.encode(deltas.unwrap_or_default(), &mut length);
         let mut n_bytes = length + if deltas.is_some() { 0 } else { HEADER_BYTES };
         n_bytes.varint(length as i64);
-        if self.batches.n_bytes + n_bytes > self.options.max_bytes && !self.needs_record() {
+        if n_bytes > self.room() && !self.needs_record() {
             return Err(n_bytes);
         }
         if deltas.is_none() {
@@ -208,7 +193,7 @@ impl BatchWriter {
 
     /// The bytes that fit within the limit.
     pub(crate) const fn room(&self) -> usize {
-        self.options.max_bytes.saturating_sub(self.batches.n_bytes)
+        self.options.max_bytes.saturating_sub(self.batches.n_bytes + self.gap_bytes)
     }
 
     /// Adds a stored batch under a new header. If it exceeds the limit, the error has its [`wire_bytes`].
@@ -219,10 +204,11 @@ impl BatchWriter {
             return Err(n_bytes);
         }
         self.end_batch();
-        self.batches.close_gaps();
+        self.batches.truncate_to_pieces();
         self.batches.bytes.reserve(n_bytes);
         self.batches.bytes.raw(&BatchHeader::of_stored(stored));
         self.batches.bytes.raw(stored.compressed);
+        self.batches.extend_last_piece();
         self.count_stored(summary);
         Ok(())
     }
@@ -254,7 +240,7 @@ impl BatchWriter {
     #[cold]
     fn begin_batch(&mut self, header: BatchHeader, n_bytes: usize) {
         self.end_batch();
-        self.batches.close_gaps();
+        self.batches.truncate_to_pieces();
         if self.is_empty() {
             let expected_bytes = n_bytes.saturating_mul(self.n_expected);
             self.batches.bytes =
@@ -268,6 +254,7 @@ impl BatchWriter {
     fn end_batch(&mut self) {
         if let Some((header, start)) = self.open.take() {
             header.write_to(&mut self.batches.bytes[start..]);
+            self.batches.extend_last_piece();
         }
     }
 

@@ -61,6 +61,46 @@ fn a_server_packs_a_batch_of_lz4_whole_and_serves_the_producers_bytes() {
     assert_packed(&[], &format!("topics set {TOPIC} --retain-age unlimited"), true);
 }
 
+/// A pack expands most small batches, so a fetch has to build those again between the ones that it sends whole.
+#[test]
+fn small_batches_between_whole_ones_keep_their_place_with_any_limit() {
+    let broker = Broker::start();
+    let command = format!("topics create {TOPIC} --segment-bytes 700KiB");
+    block_on(broker.0.run(0, &command)).expect(&command);
+    let mut producer = broker.connect();
+    let random = &mut fastrand::Rng::with_seed(5);
+    let records = compressible(30_000);
+    let mut rest = &records[..];
+    let mut whole = Vec::new();
+    for n_in_row in [30, 0, 1, 7, 8, 9, 60, 2, 40, 12] {
+        for _ in 0..n_in_row {
+            let batch = batch_of(rest.split_off(..random.usize(80..200)).expect("records"), LZ4);
+            producer.produce(TOPIC, &batch.encode()).expect("stored");
+            whole.push(batch.records);
+        }
+        for _ in 0..2 {
+            let small = batch_of(rest.split_off(..random.usize(1..50)).expect("records"), LZ4);
+            producer.produce(TOPIC, &small.encode()).expect("stored");
+        }
+    }
+    let produced = &records[..records.len() - rest.len()];
+    until_tick("the server packs", || has_pack(&broker.0.log_dir(0)));
+
+    for max_bytes in [1 << 20, 300_000, 1 << 20, 100_000] {
+        let mut consumer = Fetcher::new(broker.address(), "kgo");
+        consumer.max_bytes = max_bytes;
+        let fetched = consumer.read_from(0).expect("records").into_iter();
+        let fetched = fetched.map(|(offset, record, _)| (offset, record));
+        assert!(fetched.eq((0..).zip(produced.to_vec())), "OTHER RECORDS: {max_bytes}");
+    }
+
+    // The first fetch has the first small batches, and whole ones on both sides of them.
+    let batches = Fetcher::new(broker.address(), "kgo").fetch(0).expect("records");
+    let is_sent = |records: &Vec<u8>| batches.iter().any(|batch| batch.sent == *records);
+    assert!(whole[..55].iter().all(is_sent), "a batch was compressed AGAIN");
+    assert!(batches.iter().all(|batch| batch.codec == LZ4.0 || batch.plain_bytes < 1000));
+}
+
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_server_rewrites_a_batch_of_lz4_under_a_size_limit_a_hold_or_compress() {
