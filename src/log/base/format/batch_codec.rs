@@ -30,7 +30,7 @@ impl BatchCodec {
     }
 
     /// Whether a pack keeps a batch whole that has this many bytes before compression. A small batch compresses too
-    /// badly for that.
+    /// badly for that. A pass makes one exception, in `packing/pass.rs`.
     pub(crate) const fn stays_whole(self, plain_bytes: usize, keeps_fast_codecs: bool) -> bool {
         plain_bytes >= 8 << 10 && (keeps_fast_codecs || !self.is_fast())
     }

@@ -13,6 +13,7 @@
 //!   segment keeps `clean_to` from rising, so the delete markers of its keys stay. A tombstone that a repair has left
 //!   isn't damage.
 
+use std::cell::Cell;
 use std::io;
 use std::sync::Arc;
 
@@ -22,6 +23,7 @@ use super::new_pack::NewPack;
 use super::options::{PackOptions, PackProgress, Packed};
 use super::plan::{self, Compaction, Input, MergeGroup};
 use super::replacement;
+use crate::log::base::format::batch_codec::BatchCodec;
 use crate::log::base::format::compression::CAN_COMPRESS;
 use crate::log::base::format::pack::PackHead;
 use crate::log::base::format::record::RecordRef;
@@ -374,14 +376,24 @@ impl<'a> PackPass<'a> {
         let files = segment.files().map_err(unless_removed)?;
         let keeps_batches = new.head().is_compressed && filter.is_none();
         let PackOptions { trimmed_to, keeps_fast_codecs, .. } = self.options;
+        // Java's producer leaves single small batches between large ones. Such a batch would get a block of its own,
+        // which saves little space, and each fetch would have to compress it again.
+        let end_of_large_batch = Cell::new(None);
         let takes_whole = |batch: &StoredBatch| {
-            keeps_batches && batch.offset >= trimmed_to && batch.stays_whole(keeps_fast_codecs)
+            let is_kept = batch.stays_whole(keeps_fast_codecs)
+                || (keeps_fast_codecs
+                    && batch.summary.codec.is_some_and(BatchCodec::is_fast)
+                    && end_of_large_batch.get() == Some(batch.offset));
+            keeps_batches && batch.offset >= trimmed_to && is_kept
         };
 
         segment.for_each_frame(&files, takes_whole, |item| {
             let written = match item {
                 Item::Lost(offsets) => new.writer.put_lost(offsets),
                 Item::Batch(stored) => {
+                    if stored.batch.stays_whole(keeps_fast_codecs) {
+                        end_of_large_batch.set(Some(stored.batch.end()));
+                    }
                     let plain_bytes = stored.batch.summary.plain_bytes;
                     self.count(
                         if files.pack.is_some() { plain_bytes } else { stored.bytes.len() } as u64,

@@ -185,6 +185,21 @@ fn a_pack_keeps_large_batches_without_trimmed_records_whole_and_fast_codecs_only
 }
 
 #[test]
+fn a_pack_keeps_only_the_first_small_batch_of_a_fast_codec_after_a_large_one_whole() {
+    let random = &mut Random::new(1);
+    let samples = [20, 110, 20, 20, 110]
+        .map(|n_records| Sample::random(random, 0, n_records, Some(BatchCodec::Lz4)));
+    for keeps_fast_codecs in [false, true] {
+        let twins = Twins::of(&samples, &LogConfig::default());
+        twins.pack(&PackOptions { compress: true, keeps_fast_codecs, ..PackOptions::default() });
+        twins.compare(random, "with small batches");
+        let is_whole =
+            |offset| twins.mixed.view().stored_batch_at(Offset(offset)).unwrap().is_some();
+        assert_eq!([0, 130, 150].map(is_whole), [false, keeps_fast_codecs, false]);
+    }
+}
+
+#[test]
 fn a_segment_of_stored_batches_stays_within_its_size_with_its_index() {
     let random = &mut Random::new(1);
     let log =

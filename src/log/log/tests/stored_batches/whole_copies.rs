@@ -104,6 +104,27 @@ fn a_copy_has_the_same_records_and_tags_and_counts_no_more_than_its_source() {
 }
 
 #[test]
+fn a_small_batch_that_a_pack_keeps_whole_is_sound_and_is_expanded_for_a_copy() {
+    let (dir, log) = new_log();
+    let random = &mut Random::new(3);
+    for (number, n_records) in (0..).zip([200, 20, 200]) {
+        Sample::random(random, number, n_records, Some(BatchCodec::Lz4)).append_to(&log).unwrap();
+    }
+    log.seal().unwrap();
+    log.pack(&PackOptions { compress: true, keeps_fast_codecs: true, ..PackOptions::default() })
+        .unwrap();
+    assert!(log.view().stored_batch_at(Offset(200)).unwrap().is_some());
+    assert_eq!(verify(dir.path(), &|_| {}).unwrap().verdict(), Verdict::Sound);
+
+    let frames = whole(&log, 0..420);
+    assert_eq!(offsets_of_batches(&frames), [0, 220]);
+    let (_copy_dir, mut copy) = new_copy();
+    copy.append(&frames).unwrap();
+    copy.end_pack().unwrap();
+    assert!(all_records(&copy.log) == all_records(&log));
+}
+
+#[test]
 fn a_batch_of_a_transaction_is_expanded_so_that_a_copy_can_stop_before_it() {
     let (_dir, log) = new_log();
     let random = &mut Random::new(2);
