@@ -165,7 +165,11 @@ fn the_last_frame_of_a_clean_log_is_not_taken_for_a_torn_tail() {
     let dir = LogDir::quick();
     write_small(&dir, SyncPolicy::Always).close().expect("a clean close");
     let last = places(&dir).pop().expect("a frame");
-    overwrite(&dir.file(&format!("{}.store", last.base)), last.frame.end() - 1, &[0xA5]);
+    let store = dir.file(&format!("{}.store", last.base));
+    let position = last.frame.end() - 1;
+    // The byte belongs to the checksum, which depends on the time, so it can have any value.
+    let byte = fs::read(&store).expect("a store")[position];
+    overwrite(&store, position, &[byte ^ 1]);
     let log = Log::open(&dir.path(), small_segments()).expect("a log for reading");
     assert_eq!(log.recovery().damage.len(), 1, "{:?}", log.recovery());
     assert!(matches!(log.refusal(), Some(LogError::Damaged { .. })));
