@@ -31,6 +31,15 @@ def listens(address: str) -> bool:
         return probe.connect_ex((host, int(port))) == 0
 
 
+def is_ready(http_address: str) -> bool:
+    """Whether /readyz responds with 200. An open port isn't enough, since a server listens before its logs are open."""
+    try:
+        with urllib.request.urlopen(f"http://{http_address}/readyz", timeout=60):
+            return True
+    except OSError:
+        return False
+
+
 @contextlib.contextmanager
 def background(words: str) -> Iterator[subprocess.Popen[bytes]]:
     """Runs a command, and stops it with SIGTERM."""

@@ -8,7 +8,7 @@ import confluent_kafka as ck
 from broker import ROOT, admin_client, consume, consumer, produce, result, server, take
 from confluent_kafka.admin import NewTopic
 from nodes import Nodes, wait_until
-from programs import KAFKA, background, listens, run
+from programs import KAFKA, background, is_ready, run
 
 HTTP, GRPC, NEW = (Nodes(Path()).address("b", protocol) for protocol in ("http", "grpc", "kafka"))
 N_RECORDS = 10
@@ -24,7 +24,7 @@ def commands(heading: str) -> list[str]:
 
 def expect_unread_records(serve: str, offsets: range) -> None:
     with background(f"{serve} >>served 2>&1") as process:
-        wait_until("the copy is served", lambda: listens(NEW))
+        wait_until("the copy is served", lambda: is_ready(HTTP))
         with consumer("mailer", bootstrap_servers=NEW, enable_auto_commit=False) as member:
             member.subscribe(["orders"])
             assert [message.offset() for message in take(member, len(offsets))] == list(offsets)
@@ -65,7 +65,7 @@ def check_manual_of_a_move_of_one_topic() -> None:
     serve = commands("Try it first")[-1]
     with server(), background(f"{serve} >served 2>&1"):
         fill()
-        wait_until("the new server runs", lambda: listens(GRPC))
+        wait_until("the new server runs", lambda: is_ready(HTTP))
         for command in commands("Topic by topic"):
             run(command.replace("log-a:8400", GRPC))
     expect_unread_records(serve, range(4, N_RECORDS))
@@ -88,5 +88,5 @@ def check_manual_of_a_trimmed_repartition_topic() -> None:
 def check_manual_of_a_server_for_mirror_maker() -> None:
     (serve,) = commands("Without a stop: MirrorMaker")
     with background(f"{serve} >served 2>&1"):
-        wait_until("it serves", lambda: listens(NEW))
+        wait_until("it serves", lambda: is_ready(HTTP))
         assert "Unknown topic" in run(f"kcat -L -b {NEW} -t orders -m 60 -X allow.auto.create.topics=true")

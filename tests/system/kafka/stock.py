@@ -7,7 +7,7 @@ from pathlib import Path
 import aiokafka
 from broker import KAFKAJS, NODE_FLAGS, ROOT, consume, on_one_server_and_three_nodes, server
 from nodes import cluster, wait_until
-from programs import GRPC, HTTP, KAFKA, background, listens, run
+from programs import GRPC, HTTP, KAFKA, background, is_ready, run
 
 CLIENTS = f"python {ROOT}/tests/system/kafka/stock_clients.py"
 
@@ -87,7 +87,7 @@ def check_manual() -> None:
     (serve,) = re.findall(r"^    .*", section.replace("127.0.0.1:9092", KAFKA), re.M)
     python = (ROOT / "examples/python/kafka_group.py").read_text().replace("127.0.0.1:9092", KAFKA)
     with background(f"{serve.strip()} --http-addr {HTTP} --grpc-addr {GRPC} >served 2>&1"):
-        wait_until("the server listens", lambda: listens(KAFKA))
+        wait_until("the server is ready", lambda: is_ready(HTTP))
         run(f"kcat -b {KAFKA} -P -t orders", "one\ntwo\n")
         assert run("python", python) == "0 b'one'\n1 b'two'\n2 b'three'\n"
         printed = run("proglog --log orders read; proglog --log orders cursors list")
