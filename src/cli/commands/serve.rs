@@ -254,6 +254,11 @@ fn use_stored_access(vitals: &Vitals, opened: &Opened, context: &Context) {
     if let Some(trust) = vitals.guard.as_ref().and_then(|guard| guard.access_trust()) {
         opened.service().connect_access(trust);
         security_args::warn_if_world_readable(&context.dir);
+    } else if opened.service().has_stored_access() {
+        tracing::warn!(
+            "the directory has stored ACL rules or users, which this server ignores; to use them, start it with \
+             --stored-access, which needs --acl-policy-file and a login such as --users-file"
+        );
     }
 }
 

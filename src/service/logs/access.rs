@@ -58,6 +58,11 @@ impl Logs {
         Ok(outcomes)
     }
 
+    /// Whether the catalog in memory has any stored rule or user.
+    pub(crate) fn has_stored_access(&self) -> bool {
+        self.backend.cached_catalog().is_some_and(|catalog| !catalog.access().is_empty())
+    }
+
     /// Gives a guard this server's rules and users, whenever they can be trusted. A standalone server has the only
     /// copy, so it trusts any catalog that it can read.
     pub(crate) fn connect_access(&self, trust: &AccessTrust) {

@@ -10,6 +10,7 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
 };
 use kafka_protocol::messages::describe_user_scram_credentials_request::UserName;
 use kafka_protocol::messages::*;
+use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::broker::support::{Broker, TOPIC, block_on, write_private};
@@ -243,6 +244,25 @@ fn a_stored_user_logs_in_everywhere_and_gets_only_what_stored_rules_allow() {
     let password = write_private(&scene.files, "password", "newer");
     let read = format!("--log {TOPIC} read --user sam --password-file {password}");
     block_on(scene.servers.run(0, &read)).expect("a read over gRPC");
+}
+
+#[test]
+fn a_server_without_the_flag_warns_that_it_ignores_stored_users() {
+    let warnings_after_restart = |servers: &mut Servers, has_flag: bool| {
+        servers.flags[0].retain(|flag| flag != "--stored-access");
+        servers.flags[0].extend(has_flag.then(|| "--stored-access".to_owned()));
+        servers.end(0, Signal::TERM);
+        servers.start_one(0);
+        block_on(servers.wait_for_status(0, "/readyz", 200));
+        servers.said(0).matches("which this server ignores").count()
+    };
+    let mut scene = Scene::start();
+    assert_eq!(warnings_after_restart(&mut scene.servers, false), 0, "nothing is stored");
+
+    let mut scene = Scene::start();
+    scene.put("sam", SHA_512, "x");
+    assert_eq!(warnings_after_restart(&mut scene.servers, true), 0);
+    assert_eq!(warnings_after_restart(&mut scene.servers, false), 1);
 }
 
 #[test]
