@@ -111,6 +111,20 @@ fn the_time_has_to_be_absolute_and_before_the_mistake() {
 }
 
 #[test]
+fn a_state_from_before_the_topic_existed_points_to_later_ones() {
+    let (server, before, after) = emptied();
+    server.on_server("topics create young").success();
+    let newest = save(&server);
+    let early = undo(&server, &format!("young --replace --at {after}"));
+    let said = assert_fails(early, exit::PRECONDITION, &format!("the newest state of {newest}"));
+    assert!(said.contains(&format!("--at {before}")), "{said}");
+
+    let missing = undo(&server, &format!("missing --replace --at {newest}"));
+    let said = assert_fails(missing, exit::PRECONDITION, "has no topic missing");
+    assert!(!said.contains("a later time"), "{said}");
+}
+
+#[test]
 fn records_that_have_expired_since_do_not_make_a_state_early_enough() {
     let server = Server::start_with(&[]);
     server.on_server("topics create t").success();

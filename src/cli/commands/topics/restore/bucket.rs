@@ -110,11 +110,8 @@ impl State {
             |topic: &&LogName| state.restore.logs.iter().all(|log| log.name != **topic);
         if let Some(topic) = topics.iter().find(is_missing) {
             let message = format!("the state of {} has no topic {topic}", state.time());
-            return Err(state.ask_for_earlier(Failure::new(
-                Exit::Precondition,
-                "no_such_topic",
-                message,
-            )));
+            let failure = Failure::new(Exit::Precondition, "no_such_topic", message);
+            return Err(state.ask_for_other(failure));
         }
         Ok(state)
     }
@@ -249,6 +246,21 @@ impl State {
             return failure.hint("the bucket has no earlier state");
         }
         with_times(failure, &times, &self.url)
+    }
+
+    /// A topic that this state lacks may have been deleted before it, or created after it.
+    fn ask_for_other(&self, failure: Failure) -> Failure {
+        let failure = self.ask_for_earlier(failure);
+        let newest = self.restore.state_times().pop();
+        let Some(later) = newest.filter(|time| *time > self.restore.manifest.cut_us) else {
+            return failure;
+        };
+        let hint = format!(
+            "{}\n  if the topic didn't exist yet, give --at a later time, up to the newest state of {}",
+            failure.hint.as_deref().unwrap_or_default(),
+            display_time(later)
+        );
+        failure.hint(hint)
     }
 }
 
