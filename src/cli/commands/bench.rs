@@ -34,7 +34,8 @@ afterwards. No existing log is touched.
 
 With --server or --http it calls a server instead, once for each record: first from one client, with a
 tenth of the records, then from many. What is appended stays in the server's log. With several servers,
-as in --server a:8400,b:8400, the clients are spread over those that can be reached.
+as in --server a:8400,b:8400, the clients are spread over those that can be reached. The servers
+have to accept clients without TLS and without a login.
 
 Examples:
   proglog bench append

@@ -18,10 +18,20 @@ pub(crate) fn hint_with_flags(hint: &str) -> &str {
     hint
 }
 
+const NAME_THE_CA: &str = "name the CA of the server's certificate with --tls-ca";
+
 /// Explains a failure to reach an address that has turned out to expect TLS.
 pub(crate) fn for_lack_of_tls(failure: Failure, address: &impl Display) -> Failure {
     let message = format!("{address} expects TLS, but this client speaks plain text");
-    Failure { message, ..failure }.hint("name the CA of the server's certificate with --tls-ca")
+    Failure { message, ..failure }.hint(NAME_THE_CA)
+}
+
+/// Replaces the hint of [`for_lack_of_tls`], because `bench` has no flags for TLS.
+pub(crate) fn for_bench(failure: Failure) -> Failure {
+    if failure.hint.as_deref() == Some(NAME_THE_CA) {
+        return failure.hint("`bench` can only measure a server without TLS");
+    }
+    failure
 }
 
 impl From<&ClientError> for Failure {

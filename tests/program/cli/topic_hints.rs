@@ -156,6 +156,8 @@ fn a_client_that_speaks_plain_text_to_a_port_with_tls_says_so() {
         let rejected = place.run_bare(&format!("{words} {address}"));
         assert_fails(rejected, 1, &format!("{address} expects TLS"));
     }
+    let bench = place.run_bare(&format!("bench append --server {}", server.grpc));
+    assert_fails(bench, 1, "`bench` can only measure a server without TLS");
 }
 
 /// A token isn't sent to another machine without TLS, so the error shows the address although nothing is called.
