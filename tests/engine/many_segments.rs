@@ -30,6 +30,7 @@ fn text(output: &Output) -> String {
 }
 
 #[test]
+#[cfg_attr(not(feature = "directory"), ignore = "runs the program, which this build lacks")]
 fn every_command_works_with_more_segments_than_open_files() {
     let dir = build_and_kill(&small_segments(), 3000);
     assert!(bases(&dir.path()).len() > 100);

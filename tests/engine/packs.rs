@@ -146,6 +146,7 @@ fn a_record_of_the_active_segment_supersedes_none() {
 }
 
 #[test]
+#[cfg(feature = "zstd")]
 fn a_pack_never_gets_a_lower_compacted_to() {
     let dir = LogDir::quick();
     let log = Log::open(&dir.path(), LogConfig { segment_bytes: 1 << 20, ..config() });

@@ -259,6 +259,7 @@ fn a_segment_that_gets_the_name_of_another_does_not_take_its_place() {
 /// As under a limit on processes. Here no thread starts, since its stack would be larger than any
 /// memory.
 #[test]
+#[cfg_attr(not(feature = "directory"), ignore = "runs the program, which this build lacks")]
 fn a_check_works_without_further_threads() {
     let dir = build(&small_segments(), N_RECORDS);
     let checked = Command::new(env!("CARGO_BIN_EXE_proglog"))

@@ -114,6 +114,7 @@ fn compaction_goes_on_behind_damage_and_no_deleted_key_returns() {
 }
 
 #[test]
+#[cfg(feature = "zstd")]
 fn a_missing_block_ends_a_pass_and_stays_lost_after_a_repair() {
     let (dir, _, blocks) = packed(false);
     let mut store = fs::read(dir.file("0.store")).expect("a store");
