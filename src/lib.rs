@@ -92,6 +92,8 @@ mod platform;
 mod records;
 #[cfg(feature = "program")]
 mod registry;
+#[cfg(feature = "directory")]
+mod retention;
 #[cfg(feature = "program")]
 pub mod security;
 #[cfg(feature = "program")]

@@ -25,7 +25,6 @@ mod logs;
 mod meter;
 mod periodic;
 mod producer;
-mod retention;
 mod standalone;
 mod types;
 pub(crate) mod vitals;
@@ -57,7 +56,7 @@ pub(crate) use logs::packer::{
 pub(crate) use logs::read_permits::{ReadPermits, allow_peer_copy, wait_for_barrier};
 pub(crate) use logs::reads;
 pub(crate) use logs::registry::{LogRegistry, Queued, SubmitError};
-pub(crate) use logs::retention::{kept_for_hold, start_retention};
+pub(crate) use logs::retention::start_retention;
 pub(crate) use logs::schema_topic::{Schemas, Snapshot};
 pub(crate) use logs::schemas::Decoder;
 pub(crate) use logs::scrub::ScrubThread;
@@ -73,8 +72,6 @@ pub use meter::observer;
 pub(crate) use meter::{AppendStats, Meter};
 pub(crate) use periodic::Background;
 pub use producer::Producer;
-pub use retention::Retention;
-pub(crate) use retention::enforcer::{RetainedLog, timestamps_of_open};
 pub use standalone::local::LocalLog;
 pub use standalone::local_set::{LocalLogSet, LocalLogSetConfig};
 pub use types::chunk::{Chunk, Missing, ScanLimits};
@@ -89,4 +86,7 @@ pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, Reco
 
 pub(crate) use crate::bucket::Arrival;
 pub(crate) use crate::records::topic_rules::TopicRules;
+pub use crate::retention::Retention;
+pub(crate) use crate::retention::enforcer::{RetainedLog, timestamps_of_open};
+pub(crate) use crate::retention::kept_for_hold;
 pub(crate) use crate::text::bucket_status::BucketStatus;

@@ -14,7 +14,7 @@ const PARTS_OF_LOG: [&str; 12] = [
 ];
 
 /// What each folder of another layer may import from the rest of that layer. A folder with folders is a layer, too.
-const FOLDERS: [(&str, &str, &[&str]); 37] = [
+const FOLDERS: [(&str, &str, &[&str]); 36] = [
     ("log::base", "types", &[]),
     ("log::base", "system", &["types"]),
     ("log::base", "format", &["types"]),
@@ -25,23 +25,14 @@ const FOLDERS: [(&str, &str, &[&str]); 37] = [
     ("log::single", "writing", &[LOOSE, "transactions", "reading"]),
     ("log::single", "packing", &["transactions", "reading"]),
     ("service", "error", &[]),
-    ("service", "retention", &[]),
     ("service", "kafka_settings", &[]),
     ("service", "audit", &["error"]),
     ("service", "disk", &["error"]),
     ("service", "types", &["error", "disk"]),
     ("service", "meter", &["error", "types"]),
     ("service", "appends", &[LOOSE, "error", "types"]),
-    (
-        "service",
-        "logs",
-        &[LOOSE, "error", "retention", "audit", "disk", "types", "meter", "appends"],
-    ),
-    (
-        "service",
-        "standalone",
-        &[LOOSE, "error", "retention", "disk", "types", "meter", "appends", "logs"],
-    ),
+    ("service", "logs", &[LOOSE, "error", "audit", "disk", "types", "meter", "appends"]),
+    ("service", "standalone", &[LOOSE, "error", "disk", "types", "meter", "appends", "logs"]),
     ("service::standalone", "local", &[]),
     ("cluster", "runtime", &[]),
     ("cluster", "peers", &["runtime"]),

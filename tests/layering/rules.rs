@@ -3,7 +3,7 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 20] = [
+const LAYERS: [(&str, &[&str]); 21] = [
     ("locks", &[]),
     ("platform", &[]),
     ("log", &[]),
@@ -13,11 +13,25 @@ const LAYERS: [(&str, &[&str]); 20] = [
     ("decoding", &[]),
     ("records", &["log"]),
     ("text", &["records", "log", "decoding"]),
+    ("retention", &["text", "log"]),
     ("wire", &["text", "records", "log", "zstd"]),
     ("security", &["log", "text_file", "net"]),
     ("telemetry", &[]),
     ("bucket", &["log", "text"]),
-    ("service", &["bucket", "decoding", "log", "text", "records", "wire", "security", "telemetry"]),
+    (
+        "service",
+        &[
+            "bucket",
+            "retention",
+            "decoding",
+            "log",
+            "text",
+            "records",
+            "wire",
+            "security",
+            "telemetry",
+        ],
+    ),
     ("registry", &["service", "decoding", "log", "security", "telemetry"]),
     ("cluster", &["service", "bucket", "log", "text", "wire", "security", "telemetry", "net"]),
     (
@@ -55,6 +69,7 @@ const LAYERS: [(&str, &[&str]); 20] = [
         "cli",
         &[
             "backup",
+            "retention",
             "registry",
             "server",
             "client",

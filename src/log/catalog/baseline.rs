@@ -2,7 +2,7 @@
 //!
 //! Such a pack counts its size, and version 0.1.4 made copies of up to five times the size of their source. So when a
 //! server begins to write counts, it stores a *baseline* for each packed log, which limits what the records so far
-//! count in any copy. `service/retention/legacy.rs` applies it.
+//! count in any copy. `retention/legacy.rs` applies it.
 //!
 //! The [`Waiting`] of a log is stored in the form of a second baseline, under the complement of the log's id. Version
 //! 0.1.5 would reject a new field, but it keeps and ignores such an entry. So a rollback stays possible.

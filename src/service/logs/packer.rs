@@ -65,7 +65,7 @@ use crate::log::{
     Catalog, CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId, LogSettings,
     Offset, PackOptions, PackStatus, Waiting, max_segment_bytes,
 };
-use crate::service::retention::enforcer::RetainedLog;
+use crate::retention::enforcer::RetainedLog;
 use crate::service::{Background, ServiceError, TemporaryBytes};
 use crate::telemetry::PackFigures;
 

@@ -1,4 +1,4 @@
-//! Retention for all logs of a server, and the holds that limit it.
+//! Retention for all logs of a server.
 
 mod baselines;
 mod size_check;
@@ -15,10 +15,9 @@ use super::backend::LogTable;
 use super::bucket::retention::{WholeLog, seal_for_eviction};
 use super::catalog_space::SpaceWarning;
 use super::rollback::RollbackWarning;
-use crate::log::{LogName, Offset, SegmentInfo, held_before};
+use crate::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
+use crate::retention::size::SizeRule;
 use crate::service::audit::{Actor, Event, Summary};
-use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
-use crate::service::retention::size::SizeRule;
 use crate::service::{Background, Retention};
 
 /// Starts the thread that removes old segments. `default` is for logs without settings of their own.
@@ -103,21 +102,4 @@ pub(crate) fn start_retention(
         }
         summary.log_due(Instant::now());
     })
-}
-
-/// Lowers the offset `before` which segments are removed, for a holding cursor. Warns if it loses records even so.
-pub(crate) fn kept_for_hold(
-    log: &LogName,
-    segments: &[SegmentInfo],
-    before: Offset,
-    hold: Option<Offset>,
-    hold_bytes: u64,
-) -> Offset {
-    let held = held_before(segments, before, hold, hold_bytes);
-    let mut removed = segments.iter().take_while(|segment| segment.next_offset <= held);
-    if let Some(hold) = hold.filter(|hold| removed.any(|segment| segment.next_offset > *hold)) {
-        let log = log.as_str();
-        tracing::warn!(log, %hold, "a holding cursor is more than --hold-bytes behind: records are removed unread");
-    }
-    held
 }

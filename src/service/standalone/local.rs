@@ -23,12 +23,12 @@ use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudge
 use crate::log::{
     CommittedLog, FrameForm, Frames, Log, LogError, MissingFiles, Offset, max_segment_bytes,
 };
+use crate::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
+use crate::retention::size::SizeRule;
 use crate::service::Evicted;
 use crate::service::logs::reads::{self, LocalCopy};
 use crate::service::logs::stats::figures;
 use crate::service::meter::Meter;
-use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
-use crate::service::retention::size::SizeRule;
 use crate::service::{
     Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
     PendingAppend, Producer, Record, Records, Retention, ScanLimits, ServedLog, ServiceError,

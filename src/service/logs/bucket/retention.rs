@@ -6,8 +6,8 @@ use std::ops::Range;
 use super::served::ServedBucket;
 use crate::log::copies::bucket::{Manifest, StoredPack};
 use crate::log::{LogEntry, LogError, LogId, Offset, SegmentInfo, SegmentSize};
+use crate::retention::enforcer::RetainedLog;
 use crate::service::logs::backend::ServedLog;
-use crate::service::retention::enforcer::RetainedLog;
 
 /// A log together with the packs of its evicted records.
 pub(in crate::service::logs) struct WholeLog<'a> {

@@ -15,9 +15,9 @@ use std::time::Duration;
 use crate::log::{
     Baseline, Baselines, Catalog, Change, LogEntry, Offset, SegmentInfo, StoredFeature, Waiting,
 };
+use crate::retention::legacy::follow_limit;
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::logs::packer::KeepFrom;
-use crate::service::retention::legacy::follow_limit;
 
 /// Provides the baselines to the thread that enforces retention.
 pub(super) struct BaselineKeeper {

@@ -5,11 +5,11 @@ use std::ops::Range;
 use crate::log::{
     Baseline, LogEntry, LogError, Offset, SegmentInfo, SegmentSize, SizeLimitStatus, Waiting,
 };
+use crate::retention::legacy::{Legacy, follow_limit};
+use crate::retention::size::{Pending, SizeRule};
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::logs::bucket::retention::WholeLog;
 use crate::service::logs::packer::{KeepFrom, lacks_space};
-use crate::service::retention::legacy::{Legacy, follow_limit};
-use crate::service::retention::size::{Pending, SizeRule};
 
 /// A backlog is large once it exceeds both this size and half of the limit.
 const MIN_LARGE_BYTES: u64 = 32 << 20;

@@ -25,8 +25,8 @@ use crate::log::{
     Catalog, Change, Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers,
     Offset, PackOptions, PackStatus, SegmentInfo, SegmentSize, StableHold, TimeRules,
 };
+use crate::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
 use crate::service::meter::Meter;
-use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
 use crate::service::{LogInfo, ServedBucket, ServedLog, ServiceError};
 
 /// The set that a log belongs to, as the log sees it. Its methods block, unless they say otherwise.

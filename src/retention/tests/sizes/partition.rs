@@ -13,7 +13,7 @@ use crate::log::{
     LogSettings, NewRecord, Offset, Origin, PackOptions, SettingsChange, StorableRecords,
     SyncPolicy, TopicAction, TopicChange, Waiting, WriteBuffer,
 };
-use crate::service::retention::size::SizeRule;
+use crate::retention::size::SizeRule;
 
 pub(super) struct Partition {
     pub(super) log: Log,

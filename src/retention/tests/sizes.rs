@@ -11,8 +11,8 @@ use crate::log::{
     Baseline, LogError, LogSettings, Offset, PackOptions, SegmentSize, counted_for_hold,
     held_before,
 };
-use crate::service::retention::legacy::{Legacy, follow_limit};
-use crate::service::retention::size::SizeRule;
+use crate::retention::legacy::{Legacy, follow_limit};
+use crate::retention::size::SizeRule;
 
 /// Segments with one offset each. The first `n_compressed` have a tenth of the size of their frames.
 fn sizes(sizes: &[u64], n_compressed: u64) -> Vec<SegmentSize> {

@@ -9,13 +9,16 @@
 //! Nowhere else does the wall clock decide whether records are kept. So [`clock`] checks whether it is plausible.
 
 mod clock;
-pub(super) mod enforcer;
-pub(super) mod legacy;
-pub(super) mod size;
+pub(crate) mod enforcer;
+pub(crate) mod legacy;
+pub(crate) mod size;
 
 use std::time::Duration;
 
-use crate::log::{LogSettings, Offset, UnsafeRemoval, check_removal, max_segment_age};
+use crate::log::{
+    LogName, LogSettings, Offset, SegmentInfo, UnsafeRemoval, check_removal, held_before,
+    max_segment_age,
+};
 
 /// How much of a log is kept. Without a limit, records are kept forever.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -112,6 +115,23 @@ impl Retention {
     }
 }
 
+/// Lowers the offset `before` which segments are removed, for a holding cursor. Warns if it loses records even so.
+pub(crate) fn kept_for_hold(
+    log: &LogName,
+    segments: &[SegmentInfo],
+    before: Offset,
+    hold: Option<Offset>,
+    hold_bytes: u64,
+) -> Offset {
+    let held = held_before(segments, before, hold, hold_bytes);
+    let mut removed = segments.iter().take_while(|segment| segment.next_offset <= held);
+    if let Some(hold) = hold.filter(|hold| removed.any(|segment| segment.next_offset > *hold)) {
+        let log = log.as_str();
+        tracing::warn!(log, %hold, "a holding cursor is more than --hold-bytes behind: records are removed unread");
+    }
+    held
+}
+
 /// Counts the oldest segments up to the last one whose newest record is from before `oldest_us`. Times never decrease
 /// within a log, so a segment without a time is at least as old as those after it.
 fn n_too_old(sealed: &[SegmentFacts], oldest_us: u64) -> Option<usize> {
@@ -120,5 +140,5 @@ fn n_too_old(sealed: &[SegmentFacts], oldest_us: u64) -> Option<usize> {
     sealed.iter().rposition(is_too_old).map(|last| last + 1)
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "program"))]
 mod tests;
