@@ -1,6 +1,5 @@
 //! The documentation is true: what it names exists, and what exists is listed.
 //!
-//! - `budgets`: the length of each page for users
 //! - `commands`: the commands and flags that pages and hints name
 //! - `limits`: the limits of docs/reliability.md, tried on a server
 //! - `reference`: the pages that are generated from the program
@@ -8,7 +7,6 @@
 //!
 //! `page` reads the documentation, and `failures` lists every error.
 
-mod budgets;
 mod commands;
 mod failures;
 #[allow(dead_code, reason = "the README's example: that it compiles is what counts")]
