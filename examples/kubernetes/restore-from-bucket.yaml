@@ -25,7 +25,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: copy
-          image: proglog:0.1.8
+          image: proglog:0.1.9
           args: [--dir, /data/log, restore, "s3://backups/proglog", --take-over, --yes]
           # For another server than Amazon's, add AWS_ENDPOINT_URL. For a private CA, mount it, and add SSL_CERT_FILE.
           env: [{name: AWS_REGION, value: eu-central-1}]
@@ -35,7 +35,7 @@ spec:
           volumeMounts: [{name: data, mountPath: /data}]
       containers:
         - name: init
-          image: proglog:0.1.8
+          image: proglog:0.1.9
           args: [--dir, /data/log, cluster, init, --node-name, proglog-0]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: data, mountPath: /data}]

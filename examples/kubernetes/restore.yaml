@@ -23,13 +23,13 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: copy
-          image: proglog:0.1.8
+          image: proglog:0.1.9
           args: [--dir, /data/log, restore, /backup/log]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: backup, mountPath: /backup, readOnly: true}, {name: data, mountPath: /data}]
       containers:
         - name: init
-          image: proglog:0.1.8
+          image: proglog:0.1.9
           args: [--dir, /data/log, cluster, init, --node-name, proglog-0]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: data, mountPath: /data}]

@@ -2,8 +2,8 @@ apiVersion: v2
 name: proglog
 description: A durable commit log, replicated with Raft
 type: application
-version: 0.1.8
-appVersion: 0.1.8
+version: 0.1.9
+appVersion: 0.1.9
 # For the preStop sleep action: the image has no shell.
 kubeVersion: ">=1.30.0-0"
 keywords: [log, commit-log, raft, storage]

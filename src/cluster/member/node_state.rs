@@ -377,6 +377,6 @@ mod tests {
             thread,
         )
         .describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 12));
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 13));
     }
 }

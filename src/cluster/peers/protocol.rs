@@ -53,6 +53,6 @@ mod tests {
     #[test]
     fn two_versions_need_one_protocol_in_common() {
         assert!(is_compatible(1, 1) && is_compatible(1, 9) && is_compatible(0, 0));
-        assert!(!is_compatible(13, 14));
+        assert!(!is_compatible(14, 15));
     }
 }

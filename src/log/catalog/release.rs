@@ -9,17 +9,24 @@ pub(crate) enum Release {
     V0_1_6,
     V0_1_7,
     V0_1_8,
+    V0_1_9,
 }
 
 impl Release {
-    pub(crate) const CURRENT: Release = Release::V0_1_8;
+    pub(crate) const CURRENT: Release = Release::V0_1_9;
 
     /// The release to which a rollback returns, unless `--compatible-with` names another one.
-    pub(crate) const PREVIOUS: Release = Release::V0_1_7;
+    pub(crate) const PREVIOUS: Release = Release::V0_1_8;
 
     /// The releases that `--compatible-with` accepts.
-    pub(crate) const OLDER: [Release; 5] =
-        [Release::V0_1_3, Release::V0_1_4, Release::V0_1_5, Release::V0_1_6, Release::V0_1_7];
+    pub(crate) const OLDER: [Release; 6] = [
+        Release::V0_1_3,
+        Release::V0_1_4,
+        Release::V0_1_5,
+        Release::V0_1_6,
+        Release::V0_1_7,
+        Release::V0_1_8,
+    ];
 
     /// The highest version of the peer protocol, which also says which versions of Kafka's APIs the release has.
     pub(crate) const fn protocol(self) -> u32 {
@@ -30,6 +37,7 @@ impl Release {
             Release::V0_1_6 => 10,
             Release::V0_1_7 => 11,
             Release::V0_1_8 => 12,
+            Release::V0_1_9 => 13,
         }
     }
 
@@ -41,6 +49,7 @@ impl Release {
             Release::V0_1_6 => "0.1.6",
             Release::V0_1_7 => "0.1.7",
             Release::V0_1_8 => "0.1.8",
+            Release::V0_1_9 => "0.1.9",
         }
     }
 }

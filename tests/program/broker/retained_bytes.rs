@@ -206,7 +206,7 @@ fn records_that_waited_for_compaction_do_not_count_once_it_is_put_off() {
         produce_plain(&mut broker.connect(), 9);
         assert_eq!(start_after_retention(&broker), 0, "{change}: LOST");
         assert_eq!(counted_and_waiting(&broker.0, 0), [9, 9], "{change}");
-        assert!(run(&broker, "info").contains("to 0.1.7 is possible"));
+        assert!(run(&broker, "info").contains("to 0.1.8 is possible"));
         produce_plain(&mut broker.connect(), 2);
         until_tick("later records displace them", || (start_of(&broker) >= 9).then_some(()));
     }

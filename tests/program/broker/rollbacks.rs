@@ -68,32 +68,28 @@ fn newer_features_are_off_until_the_flag_is_removed() {
     let status = rollback(&broker.0, 0, "info");
     assert!(status["possible"] == true && status["new_formats"] == true, "{status}");
     assert!(broker.0.end(0, Signal::TERM));
-    assert!(!broker.0.said(0).contains("rollback"), "0.1.7 reads an exact start");
+    assert!(!broker.0.said(0).contains("rollback"), "0.1.8 reads an exact start");
     let dir = broker.0.log_dir(0).display().to_string();
     let info = block_on(proglog(&["--dir", &dir, "info"])).expect("printed");
-    assert!(info.contains("to 0.1.7 is possible"), "{info}");
+    assert!(info.contains("to 0.1.8 is possible"), "{info}");
 }
 
 #[test]
-fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
+fn a_swap_ends_the_rollback_to_an_older_release_only_without_its_flag() {
     let flag = "--compatible-with=0.1.7";
     let mut broker = Broker::start_with(&[flag]);
     replace_topic(&broker.0, "first");
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], true);
+
     broker.0.flags[0].retain(|other| other != flag);
     restart_without_flag(&mut broker.0, 0);
-    send_small_batch(&broker.0, 0);
-    assert_eq!(rollback(&broker.0, 0, "info")["possible"], true);
-    assert!(!broker.0.said(0).contains("rollback"));
     replace_topic(&broker.0, "second");
-    assert_eq!(rollback(&broker.0, 0, "info")["possible"], false);
-    until("the end is logged", || broker.0.said(0).contains("rollback").then_some(()));
+    let info = block_on(broker.0.run(0, "info")).expect("printed");
+    assert!(info.contains("to 0.1.8 is possible"), "{info}");
 
+    broker.0.flags[0].push(flag.to_owned());
     restart_without_flag(&mut broker.0, 0);
-    replace_topic(&broker.0, "third");
-    assert!(broker.0.end(0, Signal::TERM));
-    assert_eq!(broker.0.said(0).lines().filter(|line| line.contains("rollback")).count(), 1);
-    let dir = broker.0.log_dir(0).display().to_string();
-    let info = block_on(proglog(&["--dir", &dir, "info"])).expect("printed");
+    let info = block_on(broker.0.run(0, "info")).expect("printed");
     assert!(info.contains("to 0.1.7 isn't possible") && info.contains("--replace"), "{info}");
 }
 
@@ -103,7 +99,6 @@ fn the_log_of_a_new_directory_names_no_other_version() {
     send_large_batch(&broker.0, 0);
     send_small_batch(&broker.0, 0);
     replace_topic(&broker.0, "replaced");
-    assert_eq!(rollback(&broker.0, 0, "info")["possible"], false);
     restart_without_flag(&mut broker.0, 0);
     assert_eq!(broker.connect().delete_records(TOPIC, 1), Ok(1));
     let limit = format!("topics set {TOPIC} --compress --retain-bytes 1MiB");
@@ -119,7 +114,7 @@ fn the_log_of_a_new_directory_names_no_other_version() {
 
 #[test]
 fn the_features_of_the_named_release_stay_on_under_its_flag() {
-    for release in ["0.1.5", "0.1.6", "0.1.7"] {
+    for release in ["0.1.5", "0.1.6", "0.1.7", "0.1.8"] {
         let broker = Broker::start_with(&[&format!("--compatible-with={release}")]);
         assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
         assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
@@ -132,14 +127,13 @@ fn the_features_of_the_named_release_stay_on_under_its_flag() {
 }
 
 #[test]
-fn an_end_just_before_a_stop_and_a_late_flag_are_announced_by_serve_but_not_by_dev() {
+fn a_flag_that_comes_too_late_is_announced_by_serve_but_not_by_dev() {
     let mut broker = Broker::start_with(&[FLAG]);
     restart_without_flag(&mut broker.0, 0);
     assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
     assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
     replace_topic(&broker.0, "replaced");
     assert!(broker.0.end(0, Signal::TERM));
-    assert!(broker.0.said(0).contains("rules out a rollback"));
 
     let mut dev = Command::new(program());
     dev.arg("--dir").arg(broker.0.log_dir(0)).args(["dev", FLAG, "--", "true"]);
@@ -185,15 +179,10 @@ fn one_node_with_the_flag_keeps_its_cluster_compatible() {
     until("the start is exact", || (append_and_delete_at(&servers, 0, "a") == 5).then_some(()));
     let status = rollback(&servers, 0, "cluster status");
     assert!(status["possible"] == true && status["new_formats"] == true, "{status}");
-    replace_topic(&servers, "replaced");
-    for number in 0..3 {
-        until("the end is logged", || servers.said(number).contains("rollback").then_some(()));
-        assert_eq!(rollback(&servers, number, "cluster status")["possible"], false);
-    }
 }
 
 #[test]
 fn an_older_release_is_rejected_with_those_that_can_be_named() {
     let checked = block_on(proglog(&["serve", "--check-config", "--compatible-with", "0.1.2"]));
-    assert!(checked.as_ref().is_err_and(|error| error.contains("0.1.6, 0.1.7")), "{checked:?}");
+    assert!(checked.as_ref().is_err_and(|error| error.contains("0.1.7, 0.1.8")), "{checked:?}");
 }

@@ -117,15 +117,16 @@ fn a_removal_that_a_client_asks_for_is_reported_as_ever() {
 fn backups_leave_the_end_of_the_swap_out() {
     let mut scene = Scene::standalone(&[]);
     swap_with_late_start(&scene);
-    assert!(scene.run("info").success().contains("to 0.1.7 isn't possible"));
     scene.run("backup of-server").success();
     assert!(scene.servers.end(0, Signal::TERM));
     let dir = scene.servers.log_dir(0);
     scene.source.run_bare(&format!("--dir {} backup of-directory", dir.display())).success();
-    for copy in ["of-server", "of-directory"] {
-        let info = scene.source.run_bare(&format!("--dir {copy} --log t info")).success();
-        assert!(!info.contains("isn't possible"), "{info}");
-    }
+    let info = format!("dev --compatible-with 0.1.7 -- {} info", env!("CARGO_BIN_EXE_proglog"));
+    let has_swap_end = |dir: &str| {
+        scene.source.run_bare(&format!("--dir {dir} {info}")).success().contains("partitions ended")
+    };
+    assert!(has_swap_end(&dir.display().to_string()));
+    assert!(!has_swap_end("of-server") && !has_swap_end("of-directory"));
 }
 
 /// The swap of an older release sends the group back, warns that it may jump, and stores nothing new.
@@ -141,7 +142,8 @@ fn assert_swaps_as_ever(scene: &Scene) {
     assert!(run.stderr.contains("A consumer then skips to the end"), "{}", run.stderr);
     run.success();
     assert_eq!(first_fetched(scene, 0), Err(code::OFFSET_OUT_OF_RANGE));
-    assert!(scene.run("info").success().contains("to 0.1.7 is possible"));
+    let info = scene.run("info").success();
+    assert!(info.contains("is possible"), "{info}");
 }
 
 #[test]

@@ -1,1 +1,1 @@
-compatibleWith: "0.1.7"
+compatibleWith: "0.1.8"
