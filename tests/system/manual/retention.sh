@@ -1,0 +1,9 @@
+# The set-up of docs/retention.md for tests/harness/session: a server whose topic has old and new records.
+
+{
+    proglog topics create clicks
+    seq -f '{"text":"click %.0f","timestamp":"2026-01-01T00:00:00Z"}' 950 | proglog append --topic clicks --format json
+    seq 50 | proglog append --topic clicks
+} &>/dev/null
+proglog serve &>server.log &
+ready 8080
