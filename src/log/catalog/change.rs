@@ -156,6 +156,20 @@ pub(crate) enum Edit {
 }
 
 impl Edit {
+    /// The id of the log that this edit creates or stages.
+    pub(super) fn added_log(&self) -> Option<LogId> {
+        match self {
+            Edit::Create(_, id, _) => Some(*id),
+            Edit::Stage(log) => Some(log.id),
+            _ => None,
+        }
+    }
+
+    /// Whether this edit changes only a cursor, or the members of a group.
+    pub(super) const fn is_commit(&self) -> bool {
+        matches!(self, Edit::SetCursor(..) | Edit::DeleteCursor(..) | Edit::SetGroup(..))
+    }
+
     /// The log that has to exist before this edit. `None` if the edit creates its log, or concerns no listed log.
     pub(crate) const fn existing_log(&self) -> Option<&LogName> {
         match self {

@@ -35,6 +35,8 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
 const LOCK_RETRY: Duration = Duration::from_millis(1);
 
 const MISSING: &str = "it is missing";
+const LOST_CREATION: &str =
+    "it has lost its end, with the creation of a topic whose folders in `logs` have records";
 
 /// The result of one change: the cursors that it has set.
 pub(crate) type Changed = Result<Vec<Cursor>, LogError>;
@@ -215,8 +217,23 @@ impl CatalogFile {
         let failed = |error| LogError::io("stat", &path, error);
         match &seen.version {
             Some(last) if last.is_in(&*file).map_err(failed)? => Ok(Some(last.clone())),
-            _ => Version::read(file, &path).map(Some),
+            _ => self.check_not_cut(Version::read(file, &path)?, seen),
         }
+    }
+
+    /// Fails if the file ends before the creation of a log that has got records. A writer would otherwise take that
+    /// for a creation that a crash has interrupted, and remove the log's directory.
+    fn check_not_cut(&self, version: Version, seen: &Seen) -> Result<Option<Version>, LogError> {
+        if version.unfinished.is_empty() || !self.folder.has_records(&version.unfinished)? {
+            return Ok(Some(version));
+        }
+        // A running server may have finished the creation since the file was read.
+        let path = self.path();
+        let is_current = self.open()?.map_or(Ok(false), |file| version.may_be_in(&*file));
+        if is_current.map_err(|error| LogError::io("stat", &path, error))? {
+            return Err(CatalogError::Damaged { path, reason: LOST_CREATION }.into());
+        }
+        self.read(seen)
     }
 
     fn open(&self) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
@@ -267,7 +284,8 @@ impl CatalogFile {
             !edits.is_empty() || !version.is_own && results.iter().any(Result::is_ok)
         });
         if needs_write {
-            let item = may_append.then(|| tail::encode(&edits).ok()).flatten();
+            let suits_tail = transaction.version.as_ref().is_some_and(|it| it.suits_tail(&edits));
+            let item = if may_append && suits_tail { tail::encode(&edits).ok() } else { None };
             transaction.write(catalog, item)?;
         }
         Ok(results)

@@ -1,10 +1,12 @@
 //! The folder `logs/`, which has the catalog and a directory `NAME@ID` for each named log.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::log::base::system::dir::{LOGS_DIR, LogDir};
-use crate::log::base::types::{LogError, LogId, LogName};
+use crate::log::base::system::fs::{self, Access};
+use crate::log::base::types::{LogError, LogId, LogName, Offset};
 
 /// How much of a log's name its directory has, so that suffixes fit into the 255 bytes of a file name.
 const MAX_PREFIX_BYTES: usize = 200;
@@ -69,6 +71,18 @@ impl LogsFolder {
         Ok(found)
     }
 
+    /// Whether any of these logs, which were created at offset 0, has ever got a record.
+    pub(super) fn has_records(&self, ids: &BTreeSet<LogId>) -> Result<bool, LogError> {
+        for (_, path) in self.list()?.into_iter().filter(|(id, _)| ids.contains(id)) {
+            match has_had_records(&LogDir { path, ..self.dir.clone() }) {
+                Ok(false) | Err(LogError::NoSuchLog { .. }) => {}
+                Err(error) if error.is_not_found() => {}
+                found => return found,
+            }
+        }
+        Ok(false)
+    }
+
     /// The directories that may belong to a topic. Topics with very long names may share their beginning.
     pub(in crate::log) fn dirs_of_topic(
         &self,
@@ -110,6 +124,18 @@ impl LogsFolder {
             removed => removed.map_err(|error| LogError::io("remove", path, error)),
         }
     }
+}
+
+fn has_had_records(dir: &LogDir) -> Result<bool, LogError> {
+    if dir.list()?.segments.iter().any(|segment| segment.base > Offset(0)) {
+        return Ok(true);
+    }
+    // A store without records may have a length, since space is reserved ahead with zeros.
+    let path = dir.store_path(Offset(0));
+    let store = dir.open_file(&path, Access::Read)?;
+    let mut start = [0; 64];
+    fs::read_full(&*store, &mut start, 0).map_err(|error| LogError::io("read", &path, error))?;
+    Ok(start.iter().any(|byte| *byte != 0))
 }
 
 fn prefix_of(name: &LogName) -> &str {

@@ -216,6 +216,10 @@ impl Catalog {
         Catalog { cluster_id: None, deleted: RedBlackTreeSetSync::new_sync(), ..self.clone() }
     }
 
+    pub(super) fn is_marked_deleted(&self, id: LogId) -> bool {
+        self.deleted.contains(&id)
+    }
+
     pub(super) fn mark_deleted(&mut self, id: LogId) {
         self.deleted.insert_mut(id);
     }

@@ -6,6 +6,7 @@ mod deletion_tests;
 #[cfg(test)]
 mod transaction_tests;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::access;
@@ -45,6 +46,10 @@ pub(in crate::log) struct Replayed {
     pub(in crate::log) first_bytes: usize,
     /// Whether the file ends in an item that a crash has cut short, or that is being written. That item is ignored.
     pub(in crate::log) is_torn: bool,
+    /// Whether the first item marks any log as deleted.
+    pub(in crate::log) has_marks_in_first: bool,
+    /// The ids that the tail has marked for the creation of a topic, and that no later item lists.
+    pub(in crate::log) unfinished: BTreeSet<LogId>,
 }
 
 /// Writes one result. `encode` writes the definition of a `Configure` as a second one.
@@ -227,19 +232,26 @@ pub(in crate::log) fn replay(bytes: &[u8]) -> Result<Replayed, DecodeError> {
         item::split(bytes).ok_or(DecodeError::Damage("its checksum is wrong"))?;
     let mut catalog = codec::decode(first)?;
     let first_bytes = bytes.len() - rest.len();
+    let has_marks_in_first = catalog.deleted().next().is_some();
+
+    let mut unfinished = BTreeSet::new();
     while let Some((message, after)) = item::split(rest) {
         let read = |message: &mut _| repeated(message, 6, read_edit);
         let edits = item::decode(FileKind::Catalog, message, read)?;
+        // Only the marks of a creation add a log and delete it in one item.
+        unfinished.extend(edits.iter().filter_map(Edit::added_log));
         edits.into_iter().try_for_each(|edit| put_checked(&mut catalog, edit))?;
+        unfinished.retain(|id| catalog.is_marked_deleted(*id));
         rest = after;
     }
+
     if !rest.is_empty() && !is_torn(rest, bytes.len() - rest.len()) {
         return Err(DecodeError::Damage("the checksum of an appended change is wrong"));
     }
     if bytes.len() - rest.len() > first_bytes && !codec::has_distinct_ids(&catalog) {
         return Err(CONTRADICTION);
     }
-    Ok(Replayed { catalog, first_bytes, is_torn: !rest.is_empty() })
+    Ok(Replayed { catalog, first_bytes, is_torn: !rest.is_empty(), has_marks_in_first, unfinished })
 }
 
 /// Stores a result, unless it creates a log that exists, or changes one that doesn't.

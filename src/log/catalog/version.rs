@@ -1,9 +1,11 @@
 //! One version of the file `logs/catalog`: its content, and how to tell whether the file has changed since.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::change::Edit;
 use super::codec;
 use super::state::Catalog;
 use super::tail;
@@ -11,7 +13,7 @@ use crate::log::base::format::item;
 use crate::log::base::format::message::DecodeError;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{self, FileId, StorageFile};
-use crate::log::base::types::{CatalogError, LogError};
+use crate::log::base::types::{CatalogError, LogError, LogId};
 
 /// Up to this size, replacing the file writes no more pages than appending does.
 const MAX_REPLACED_BYTES: u64 = 4 << 10;
@@ -34,6 +36,10 @@ pub(super) struct Version {
     /// The length of the first item.
     first_bytes: u64,
     pub(super) is_torn: bool,
+    /// Whether the first item marks any log as deleted.
+    has_marks_in_first: bool,
+    /// If another process has written the file: the logs whose creation the tail begins, but doesn't finish.
+    pub(super) unfinished: BTreeSet<LogId>,
     /// Whether this process has written and synced all of the file. Only then may it append: an item must never
     /// follow one that may not be durable.
     pub(super) is_own: bool,
@@ -60,6 +66,8 @@ impl Version {
             n_bytes: n_read as u64,
             first_bytes: replayed.first_bytes as u64,
             is_torn: replayed.is_torn,
+            has_marks_in_first: replayed.has_marks_in_first,
+            unfinished: replayed.unfinished,
             is_own: false,
         })
     }
@@ -68,6 +76,7 @@ impl Version {
     pub(super) fn write(dir: &LogDir, path: &Path, catalog: Catalog) -> Result<Version, LogError> {
         let bytes = codec::encode(&catalog)?;
         let file = dir.replace_file(path, |file| fs::write_full(&**file, &bytes, 0))?;
+        let has_marks_in_first = catalog.deleted().next().is_some();
         Ok(Version {
             catalog: Arc::new(catalog),
             // Without an id, the next lookup reads the file.
@@ -76,6 +85,8 @@ impl Version {
             n_bytes: bytes.len() as u64,
             first_bytes: bytes.len() as u64,
             is_torn: false,
+            has_marks_in_first,
+            unfinished: BTreeSet::new(),
             is_own: true,
         })
     }
@@ -83,6 +94,11 @@ impl Version {
     /// Whether `file` is still this version. Writers replace the file or append to it, but never overwrite it.
     pub(super) fn is_in(&self, file: &dyn StorageFile) -> io::Result<bool> {
         Ok(self.id.is_some() && self.id == file.id()? && self.n_bytes == file.len()?)
+    }
+
+    /// Like [`Version::is_in`], but `true` for the same length on a file system whose files have no ids.
+    pub(super) fn may_be_in(&self, file: &dyn StorageFile) -> io::Result<bool> {
+        Ok(self.id == file.id()? && self.n_bytes == file.len()?)
     }
 
     pub(super) const fn has_tail(&self) -> bool {
@@ -96,6 +112,19 @@ impl Version {
 
     pub(super) fn sync(&self, path: &Path) -> Result<(), LogError> {
         self.file.sync_data().map_err(|error| LogError::io("sync", path, error))
+    }
+
+    /// Whether these edits may go into the tail. A tail that has lost its end looks like one that a crash has torn, so
+    /// it gets only what has to be fast.
+    pub(super) fn suits_tail(&self, edits: &[Edit]) -> bool {
+        // The first item doesn't tell the marks of a creation from those of a deletion. If the tail then lost the
+        // creation, the next start would remove the new logs.
+        if self.has_marks_in_first && edits.iter().any(|edit| edit.added_log().is_some()) {
+            return false;
+        }
+        self.first_bytes > MAX_REPLACED_BYTES
+            || self.catalog.n_transactional_ids() > 0
+            || edits.iter().all(Edit::is_commit)
     }
 
     pub(super) fn may_append(&self, item: &[u8]) -> bool {

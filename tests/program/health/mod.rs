@@ -2,6 +2,7 @@
 //!
 //! - `advice`: following the advice for each kind of damage
 //! - `arenas`: the memory that the allocator keeps on a machine with many cores
+//! - `cut_catalog`: a catalog that has lost its last bytes
 //! - `hanging_disk`: a standalone server whose reads never return
 //! - `links`: directories that share their files after `cp -al`
 //! - `logging`: a standard error that nobody reads
@@ -21,6 +22,7 @@
 mod advice;
 #[cfg(target_env = "gnu")]
 mod arenas;
+mod cut_catalog;
 mod hanging_disk;
 mod links;
 mod logging;
