@@ -1,6 +1,7 @@
 //! Named logs and cursors under power cuts, races and stray directories.
 
 mod appended;
+mod saved_start;
 
 use std::collections::BTreeMap;
 use std::path::Path;

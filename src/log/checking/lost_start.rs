@@ -26,5 +26,6 @@ pub(in crate::log) fn find(
 pub(super) fn accept(dir: &LogDir, lost: &Range<Offset>) -> Result<(), LogError> {
     let Some(bounds) = Bounds::load(dir)? else { return Ok(()) };
     Bounds { first: lost.end, ..bounds }.save(dir)?;
+    Bounds::sync(dir)?;
     dir.sync()
 }

@@ -47,6 +47,18 @@ impl Log {
             Bounds::remove(&self.dir)?;
             self.bounds.lock().lost_start = None;
             self.continue_bounds();
+            self.sync_start()?;
+        }
+        Ok(())
+    }
+
+    /// Makes a raised start durable, while appends continue. If that fails, as it may on a full disk, the log goes
+    /// without the file until its next segment.
+    pub(super) fn sync_start(&self) -> Result<(), LogError> {
+        let is_kept = self.bounds.lock().is_kept;
+        if is_kept && let Err(error) = Bounds::sync(&self.dir) {
+            tracing::debug!(%error, "a loss of this log's first segment would go unnoticed");
+            return self.writer().withdraw_start();
         }
         Ok(())
     }

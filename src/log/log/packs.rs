@@ -249,6 +249,7 @@ impl Log {
         self.view.set_segments_start(pack.head.base);
         self.view.set_segments(segments);
         drop(writer);
+        self.sync_start()?;
         let remove = || self.dir.remove_segment(SegmentFiles::whole(base));
         lock.pass_on(&self.dir, pack.head.base, remove)
     }

@@ -106,6 +106,7 @@ impl Log {
             let Some(oldest) = self.hide(*n_removed, offset)? else {
                 return Ok(Removal::Complete);
             };
+            self.sync_start()?;
             let remove = || self.dir.remove_segment(SegmentFiles::whole(oldest));
             lock.pass_on(&self.dir, self.view.segments_start(), remove)?;
             *n_removed += 1;

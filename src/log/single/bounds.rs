@@ -2,8 +2,8 @@
 //! missing.
 //!
 //! Invariant: the file never claims a record that was removed on purpose, or that wasn't durable. So it has an end only
-//! while the log is closed, and its start is raised before a segment is removed. It needs no sync, since a file that is
-//! missing or torn claims nothing.
+//! while the log is closed, and its start is raised before a segment is removed. Only a raised start needs a sync,
+//! since a file that is missing or torn claims nothing.
 
 use std::ops::Range;
 
@@ -59,14 +59,38 @@ impl Bounds {
     }
 
     pub(in crate::log) fn save(self, dir: &LogDir) -> Result<(), LogError> {
+        Bounds::remove(dir)?;
+        self.write(dir, Access::CreateNew)
+    }
+
+    /// Saves the same bounds again, so that the file is as young as the newest segment. The file stays in place: after
+    /// a power cut, a new one could show what its inode has had before.
+    pub(in crate::log) fn renew(self, dir: &LogDir) -> Result<(), LogError> {
+        if Bounds::load(dir)? == Some(self) {
+            self.write(dir, Access::ReadWrite)
+        } else {
+            self.save(dir)
+        }
+    }
+
+    fn write(self, dir: &LogDir, access: Access) -> Result<(), LogError> {
         let bytes = item::encode(KIND, |message| {
             message.number(3, self.first.0);
             message.number(4, self.end.0);
         })?;
         let path = dir.bounds_path();
-        Bounds::remove(dir)?;
-        let file = dir.open_file(&path, Access::CreateNew)?;
+        let file = dir.open_file(&path, access)?;
         fs::write_full(&*file, &bytes, 0).map_err(|error| LogError::io("write", &path, error))
+    }
+
+    /// Makes a raised start durable, if there is a file. On a file system without a journal, a power cut could
+    /// otherwise bring the earlier start back, and records that were removed on purpose would count as lost.
+    pub(in crate::log) fn sync(dir: &LogDir) -> Result<(), LogError> {
+        let path = dir.bounds_path();
+        match dir.open_file(&path, Access::ReadWrite) {
+            Err(error) if error.is_not_found() => Ok(()),
+            opened => opened?.sync_all().map_err(|error| LogError::io("sync", &path, error)),
+        }
     }
 
     /// The removal is durable after the next sync of the directory, which precedes the removal of any store.

@@ -97,7 +97,6 @@ pub(in crate::log) struct Writer {
     space_needed: Option<SpaceNeeded>,
     /// Whether the file with the log's bounds follows the first stored offset.
     saves_start: bool,
-    has_saved_start: bool,
     closed: bool,
     role: Role,
 }
@@ -164,7 +163,6 @@ impl Writer {
             failure: None,
             space_needed: None,
             saves_start: false,
-            has_saved_start: false,
             closed: false,
             role,
         })

@@ -94,7 +94,7 @@ impl Writer {
         self.switch_to(segment, files).seal();
         self.early_sync = EarlySync::after(0, self.config.segment_bytes);
         self.was_truncated = false;
-        self.save_missing_start();
+        self.renew_start();
         Ok(())
     }
 
