@@ -10,7 +10,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::base::types::Offset;
-use crate::log::base::types::{CatalogError, CorruptReason, Corruption, LogError, LogId};
+use crate::log::base::types::{CatalogError, CorruptReason, Corruption, LogError, LogId, LogName};
 use crate::log::catalog::{
     Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
     OutcomeWatch, SharedCatalog,
@@ -22,6 +22,7 @@ use crate::log::checking::repair::{self, Consent, Repaired};
 use crate::log::checking::repair_plan::{Plan, RepairStep};
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::LogReader;
+use crate::log::log::Log;
 use crate::log::single::bounds::{Bounds, lost_start_damage};
 use crate::log::single::transactions::Outcomes;
 
@@ -232,6 +233,41 @@ impl CatalogReader {
         self.read(log)?.sync_before(update.offset)?;
         let change = Change::SetCursors(vec![(log.name.clone(), log.id, update)]);
         Ok(self.file.change(change)?.pop().unwrap_or_default())
+    }
+
+    /// Sets the cursors that lie beyond the end of a log back to that end, since their consumers would skip the next
+    /// records. Has to come before the first append. A log that rejects appends for good keeps its cursors.
+    pub(crate) fn rewind_cursors(
+        &self,
+        name: &LogName,
+        id: LogId,
+        log: &Log,
+    ) -> Result<(), LogError> {
+        let end = log.append_offset();
+        let beyond = |catalog: &Catalog| {
+            let cursors = catalog.find(name, Some(id)).into_iter().flat_map(LogEntry::cursors);
+            Vec::from_iter(cursors.filter(|cursor| cursor.offset > end).cloned())
+        };
+        // The default log takes appends without its catalog.
+        let Ok(catalog) = self.load() else { return Ok(()) };
+        let found = beyond(&catalog);
+        if found.is_empty() || log.permanent_rejection().is_some() {
+            return Ok(());
+        }
+
+        self.file.update(|catalog| {
+            for cursor in beyond(catalog) {
+                catalog.put_cursor(name, Cursor { offset: end, ..cursor });
+            }
+        })?;
+        for Cursor { name: cursor, offset, is_group, .. } in found {
+            let kind = if is_group { "group" } else { "cursor" };
+            tracing::warn!(
+                "{kind} {cursor:?} was at offset {offset}, but log {name} ends at {end}, so the log may have lost its \
+                 newest records. The {kind} is set back to {end}, or it would skip the new records at those offsets"
+            );
+        }
+        Ok(())
     }
 
     /// Rejects the directory of a cluster's node, where a cursor would be known to one node only.

@@ -2,7 +2,9 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::SystemTime;
 
+use proglog::log::{CatalogReader, LogName};
 use rustix::process::Signal;
 
 use super::support::dir_of;
@@ -166,6 +168,87 @@ fn a_clean_stop_covers_a_log_that_the_server_has_not_opened() {
         lose(&place, log, 6);
         assert_missing(&place, log, 6);
     }
+}
+
+#[test]
+fn a_clean_up_of_old_files_leaves_the_saved_start() {
+    let place = served();
+    let server = place.serve_with("--segment-bytes 1KiB");
+    let flags = format!("--log orders --server {}", server.grpc);
+    append(&place, &flags, 1).success();
+    let paths = || {
+        let entries = dir_of(&place.log(), "orders").read_dir().expect("a directory");
+        entries.map(|entry| entry.expect("an entry").path())
+    };
+    for path in paths() {
+        fs::File::open(path).and_then(|it| it.set_modified(SystemTime::UNIX_EPOCH)).expect("aged");
+    }
+
+    append(&place, &flags, 4).success();
+    for path in paths() {
+        if path.metadata().and_then(|it| it.modified()).expect("a time") == SystemTime::UNIX_EPOCH {
+            fs::remove_file(path).expect("removed");
+        }
+    }
+    assert_missing(&place, "orders", 0);
+}
+
+/// A directory whose logs have lost the offsets 6 and 7 after a crash. The cursor `ahead` had read them.
+fn with_cursors_beyond_the_end() -> Place {
+    let place = served();
+    let server = place.serve_with("--segment-bytes 1KiB");
+    for log in LOGS {
+        let flags = format!("--log {log} --server {}", server.grpc);
+        append(&place, &flags, 2).success();
+        place.run(&format!("cursors set ahead 8 --note kept {flags}")).success();
+        place.run(&format!("cursors set behind 3 {flags}")).success();
+    }
+    server.stop(Signal::KILL);
+    for log in LOGS {
+        lose(&place, log, 6);
+    }
+    place
+}
+
+fn cursor_offsets(place: &Place, log: &str) -> Vec<u64> {
+    let catalog = CatalogReader::open(&place.log()).and_then(|it| it.load()).expect("a catalog");
+    let entry = catalog.get(&LogName::new(log).expect("a name")).expect("a log");
+    assert_eq!(entry.cursor("ahead").expect("a cursor").note, "kept");
+    entry.cursors().map(|cursor| cursor.offset.0).collect()
+}
+
+#[test]
+fn a_server_sets_a_cursor_beyond_a_lost_end_back_before_it_appends() {
+    let place = with_cursors_beyond_the_end();
+    let server = place.serve();
+    for log in LOGS {
+        append(&place, &format!("--log {log} --server {}", server.grpc), 3).success();
+        assert_eq!(cursor_offsets(&place, log), [6, 3], "SKIPPED in {log}");
+    }
+    assert_eq!(stop(server).matches("\"ahead\" was at offset 8").count(), LOGS.len());
+}
+
+#[test]
+fn append_sets_a_cursor_beyond_a_lost_end_back() {
+    for named in ["--log orders", "--topic orders"] {
+        let place = with_cursors_beyond_the_end();
+        for (log, flag) in LOGS.into_iter().zip(["--log @default", named]) {
+            let run = append(&place, flag, 3);
+            assert!(run.stderr.contains("\"ahead\" was at offset 8"), "{}", run.stderr);
+            run.success();
+            assert_eq!(cursor_offsets(&place, log), [6, 3], "SKIPPED with {flag}");
+        }
+    }
+}
+
+#[test]
+fn a_damaged_log_keeps_its_cursors() {
+    let place = with_cursors_beyond_the_end();
+    lose(&place, "orders", 2);
+    assert_eq!(append(&place, "--log orders", 1).exit, Some(3));
+    let server = place.serve();
+    assert_eq!(append(&place, &format!("--log orders --server {}", server.grpc), 1).exit, Some(3));
+    assert_eq!(cursor_offsets(&place, "orders"), [8, 3]);
 }
 
 #[test]

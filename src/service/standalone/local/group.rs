@@ -79,6 +79,7 @@ impl GroupWriter {
         let commit = AppendSpan::commit(jobs.iter_mut().map(|job| &mut job.ticket.span));
         let mut unanswered = Some((jobs, commit));
         let opened = slot.with_log(|log| {
+            slot.check_cursors(log)?;
             let Some((jobs, commit)) = unanswered.take() else { return Ok(()) };
             let mut write = || commit.in_scope(|| append(log, slot, &jobs, buffer));
             let syncs = log.config().sync == SyncPolicy::Always

@@ -12,7 +12,7 @@ pub(in crate::service) mod transactions;
 use std::fmt::Debug;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use tokio::sync::watch;
@@ -47,6 +47,9 @@ pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
 
     /// Applies a change durably.
     fn commit(&self, change: Change) -> Result<(), LogError>;
+
+    /// See [`CatalogReader::rewind_cursors`](crate::log::CatalogReader::rewind_cursors).
+    fn rewind_cursors(&self, slot: &Slot, log: &Log) -> Result<(), LogError>;
 
     /// The server's bucket, if it runs with one. Never blocks.
     fn bucket(&self) -> Option<&Arc<ServedBucket>>;
@@ -91,6 +94,7 @@ pub(in crate::service) struct Slot {
     /// Whether the aborts that wait in the catalog are being saved.
     is_saving: AtomicBool,
     has_failed_to_save: AtomicBool,
+    has_checked_cursors: AtomicBool,
 }
 
 /// The state of a log when it was last published.
@@ -168,6 +172,7 @@ impl Slot {
             removing: Mutex::default(),
             is_saving: AtomicBool::new(false),
             has_failed_to_save: AtomicBool::new(false),
+            has_checked_cursors: AtomicBool::new(false),
         }
     }
 
@@ -256,6 +261,17 @@ impl Slot {
         for damage in log.lost_segments() {
             owner.note_damage(&LogError::Corrupt(damage));
         }
+    }
+
+    /// Sets the cursors back that lie beyond the log's end, unless an earlier append has done so. Blocks.
+    pub(super) fn check_cursors(&self, log: &Log) -> Result<(), LogError> {
+        if let Some(owner) = &self.owner
+            && !self.has_checked_cursors.load(Ordering::Relaxed)
+        {
+            owner.rewind_cursors(self, log)?;
+            self.has_checked_cursors.store(true, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Makes the open log reject appends if its active store was deleted or replaced.

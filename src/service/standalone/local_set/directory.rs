@@ -164,6 +164,10 @@ impl SlotOwner for Directory {
         Directory::commit(self, change)
     }
 
+    fn rewind_cursors(&self, slot: &Slot, log: &Log) -> Result<(), LogError> {
+        self.logs.catalog().rewind_cursors(&slot.name, slot.id, log)
+    }
+
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {
         self.bucket.get()
     }
