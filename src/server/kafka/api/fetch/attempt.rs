@@ -32,9 +32,15 @@ pub(super) struct Partition {
 }
 
 impl Partition {
-    /// Where a read that is to begin at `offset` begins, if the log starts at `log_start`.
+    /// Where a read that is to begin at `offset` begins, if the log starts at `log_start`. No read passes over
+    /// oldest segments that are lost, until that loss is accepted.
     fn continued(&self, offset: Offset, log_start: Offset) -> Offset {
-        if log_start <= self.swap_end { offset.max(log_start) } else { offset }
+        let is_whole = || self.log.as_ref().is_ok_and(|(_, log)| log.first_lost().is_none());
+        if offset < log_start && log_start <= self.swap_end && is_whole() {
+            log_start
+        } else {
+            offset
+        }
     }
 }
 
