@@ -159,9 +159,15 @@ impl Restore {
         states::times(&self.root.root)
     }
 
-    /// The time of the last state that has the same topic as this one, if the topic has got more records by then.
-    pub(crate) async fn later_state_of(&self, topic: &LogName) -> Result<Option<u64>, LogError> {
-        states::last_with_more(&self.bucket, &self.root.root, &self.manifest, topic).await
+    /// See [`states::last_with_more`].
+    pub(crate) async fn later_state_of(
+        &self,
+        topic: &LogName,
+        live: Option<LogId>,
+    ) -> Result<Option<u64>, LogError> {
+        // The server may have swept the manifests of the old root during the download.
+        let root = download::root(&self.bucket).await?.root;
+        states::last_with_more(&self.bucket, &root, &self.manifest, topic, live).await
     }
 
     /// Writes the directory, which has to be new or hold the same unfinished restore. `progress` gets the number of

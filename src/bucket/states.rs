@@ -2,10 +2,15 @@
 
 use std::cmp::Reverse;
 
+use futures_util::{StreamExt, stream};
+
 use super::client::Bucket;
 use crate::log::copies::bucket::{Committed, Key, Manifest, Root};
 use crate::log::{LogError, LogId, LogName, ObjectId};
 use crate::text::time::display_time;
+
+/// How many manifests are read at a time, if each of many has to be.
+const N_CONCURRENT: usize = 8;
 
 /// What a state is chosen for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,12 +90,14 @@ pub(super) fn times(root: &Root) -> Vec<u64> {
     times
 }
 
-/// The time of the last state that has a topic under the same id as `chosen`, if its logs end later there.
+/// The time of a later state in which a deleted topic has more records than in `chosen`. `live` is the id of the topic
+/// that has its name now.
 pub(super) async fn last_with_more(
     bucket: &Bucket,
     root: &Root,
     chosen: &Manifest,
     topic: &LogName,
+    live: Option<LogId>,
 ) -> Result<Option<u64>, LogError> {
     let Some((id, n_offsets)) = extent_of(chosen, topic) else { return Ok(None) };
     let mut later = Vec::from_iter(root.manifests().filter(|it| it.cut_us > chosen.cut_us));
@@ -99,16 +106,32 @@ pub(super) async fn last_with_more(
     // An id never returns once it is gone, so a binary search does. There may be thousands of states.
     let mut unknown = &later[..];
     let mut found = None;
+    let mut last_with_id_us = chosen.cut_us;
     while let Some(state) = unknown.get(unknown.len() / 2) {
         match extent_of(&bucket.manifest(state.id).await?, topic) {
             Some((later_id, n_later)) if later_id == id => {
                 found = (n_later > n_offsets).then_some(state.cut_us);
+                last_with_id_us = state.cut_us;
                 unknown = &unknown[unknown.len() / 2 + 1..];
             }
             _ => unknown = &unknown[..unknown.len() / 2],
         }
     }
-    Ok(found)
+    if found.is_some() {
+        return Ok(found);
+    }
+
+    // An earlier restore has given the topic another id, under which it may have grown, and been deleted again.
+    let newest_first = later.iter().rev().take_while(|state| state.cut_us > last_with_id_us);
+    let reads = Vec::from_iter(newest_first.map(|state| bucket.manifest(state.id)));
+    let mut manifests = stream::iter(reads).buffered(N_CONCURRENT);
+    while let Some(manifest) = manifests.next().await.transpose()? {
+        let extent = extent_of(&manifest, topic);
+        if extent.is_some_and(|(later_id, n_later)| Some(later_id) != live && n_later > n_offsets) {
+            return Ok(Some(manifest.cut_us));
+        }
+    }
+    Ok(None)
 }
 
 /// The id of a topic's first log, and the sum of the ends of its logs.

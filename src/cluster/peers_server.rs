@@ -384,11 +384,9 @@ impl Peers for PeersService {
         request: Request<peers::ProducersRequest>,
     ) -> Result<Response<peers::ProducersResponse>, Status> {
         let peers::ProducersRequest { route, topics } = request.into_inner();
-        self.member(route)?;
+        let term = self.member(route)?.consensus.leading_term();
         let topics = Vec::from_iter(topics.iter().filter_map(|name| LogName::new(name).ok()));
-        Ok(Response::new(peers::ProducersResponse {
-            producers: self.state.vitals.producers.of(&topics),
-        }))
+        Ok(Response::new(self.state.vitals.producers.of(&topics, term)))
     }
 
     async fn truncate(

@@ -1,5 +1,6 @@
 //! Why a restore of topics fails. The command line adds the hints.
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::records::partitioner::Partitioner;
 use crate::service::UPGRADE_NEEDED;
 use crate::text::error_class::ErrorClass;
 use crate::text::time::exact_duration;
-use crate::text::words::{counted, exact_bytes};
+use crate::text::words::{counted, exact_bytes, offset_range};
 
 /// A failure of a restore of topics.
 #[derive(Debug, Error)]
@@ -47,6 +48,12 @@ pub(crate) enum RestoreError {
 
     #[error("{log} can't be replaced in its state: {problem}")]
     LiveProblem { log: LogName, problem: String },
+
+    #[error(
+        "{log} has lost {}, and the backup doesn't reach over all of that",
+        offset_range(offsets)
+    )]
+    LostStart { log: LogName, offsets: Range<Offset> },
 
     #[error("the server doesn't let this caller read {log}")]
     NotReadable { log: LogName },
@@ -109,6 +116,14 @@ pub(crate) enum RestoreError {
         clients.join(", ")
     )]
     RunningProducers { topic: LogName, clients: Vec<String> },
+
+    /// `clients` were connected before the server restarted, or before another node took the lead.
+    #[error(
+        "topic {topic} is compacted, and its server has restarted or changed, so nothing shows that these producers \
+         have stopped. If they go on with the old number of partitions, their deletions would miss their keys: {}",
+        clients.join(", ")
+    )]
+    UnseenProducers { topic: LogName, clients: Vec<String> },
 
     #[error("{log} would be compacted, but a live record has no key")]
     KeyRequired { log: LogName },

@@ -110,6 +110,7 @@ impl Placement {
             }
             Rule::ByKey => {
                 let chosen = of_key();
+                debug_assert!(chosen < n_partitions, "the record would have no partition");
                 self.has_misplaced_key.set(self.has_misplaced_key.get() || is_misplaced(chosen));
                 return Ok(chosen);
             }

@@ -71,6 +71,16 @@ impl<'a> Plan<'a> {
         self.checked.as_ref().is_some_and(|checked| checked.guards_clients)
     }
 
+    /// The newest release to which the server can roll back now, but can't after a swap.
+    pub(crate) fn ends_rollback_to(&self) -> Option<&str> {
+        Some(self.checked.as_ref()?.ends_rollback_to.as_str()).filter(|release| !release.is_empty())
+    }
+
+    /// The server's response to the first check.
+    pub(super) const fn checked(&self) -> Option<&CheckRestoreResponse> {
+        self.checked.as_ref()
+    }
+
     /// The server's own size limit, as far as it has told.
     pub(super) fn server_limit(&self) -> Option<u64> {
         self.checked.as_ref()?.retain_bytes

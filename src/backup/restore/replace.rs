@@ -11,12 +11,14 @@ mod limits;
 mod live;
 mod merging;
 mod missing_schemas;
+mod producers;
 mod schemas;
 mod topic;
 
 use std::time::{Duration, Instant};
 
 pub(crate) use self::missing_schemas::MissingSchema;
+use self::producers::SeenProducers;
 pub(crate) use self::topic::Topic;
 use super::directory::SourceDir;
 use super::error::{Rejection, RestoreError};
@@ -27,7 +29,7 @@ use super::transfer::{Destination, Transfer};
 use crate::backup::observer::Observer;
 use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{MAX_PAUSE, RestoredLog, Swap};
-use crate::log::{GroupSummary, LogName};
+use crate::log::{GroupSummary, LogId, LogName};
 use crate::wire::extended::CheckRestoreResponse;
 
 /// A pass that is this short leaves so few records that the next one fits into a pause.
@@ -44,6 +46,7 @@ pub(crate) struct Replacement<'a> {
     options: &'a Options,
     /// Whether the user knows of producers that the swap would mislead.
     has_warned: bool,
+    producers: SeenProducers,
     /// `None` if no topic lacks a record.
     pub(crate) plan: Option<Plan<'a>>,
     pub(crate) topics: Vec<Topic<'a>>,
@@ -83,6 +86,7 @@ impl<'a> Replacement<'a> {
             backup,
             options,
             has_warned: false,
+            producers: SeenProducers::default(),
             plan: None,
             topics: Vec::new(),
             unchanged: Vec::new(),
@@ -97,10 +101,10 @@ impl<'a> Replacement<'a> {
         Ok(run)
     }
 
-    /// The backup's topics that have been deleted, be their names free or taken again.
-    pub(crate) fn deleted_topics(&self) -> Vec<&LogName> {
-        let topics = self.topics.iter().chain(&self.unchanged);
-        topics.filter(|topic| topic.is_deleted()).map(|topic| &topic.name).collect()
+    /// The backup's topics that have been deleted, each with the id of the topic that has its name now.
+    pub(crate) fn deleted_topics(&self) -> Vec<(&LogName, Option<LogId>)> {
+        let deleted = self.topics.iter().chain(&self.unchanged).filter(|topic| topic.is_deleted());
+        deleted.map(|topic| (&topic.name, topic.live.first().map(|log| log.entry.id))).collect()
     }
 
     /// The topics to which nothing but retention and compaction has happened since the backup. `checked` tells the
@@ -126,7 +130,14 @@ impl<'a> Replacement<'a> {
         }
         let plan = Plan::check(self.server, &self.planned(), self.options)?;
         self.leave_out_expired(&plan)?;
-        self.topics.iter().try_for_each(|topic| topic.check_keys(self.options.accepts_loss))?;
+        for topic in &self.topics {
+            topic.check_keys(self.options.accepts_loss)?;
+            topic.check_lost_start(self.options.accepts_loss)?;
+        }
+        // Only the copy shows whether a key moves, and the server may restart before that.
+        if let Some(checked) = plan.checked() {
+            self.producers.note(checked);
+        }
         self.plan = Some(plan);
         self.check_producers(true)
     }
@@ -134,7 +145,7 @@ impl<'a> Replacement<'a> {
     /// Drops the topics that have all the backup's records, so that repeating the command changes nothing.
     fn drop_complete_topics(&mut self) -> Result<(), RestoreError> {
         for mut topic in std::mem::take(&mut self.topics) {
-            if topic.lacks_records()? {
+            if topic.lacks_records()? || topic.find_deleted_files(self.server)? {
                 self.topics.push(topic);
             } else {
                 topic.damage = topic.find_damage()?;
@@ -179,6 +190,7 @@ impl<'a> Replacement<'a> {
         let Transfer { destination, logs, .. } = Transfer::begin(plan, planned)?;
         let mut logs = logs.into_iter();
         self.topics.iter_mut().for_each(|topic| topic.adopt(&mut logs, plan));
+        debug_assert_eq!(logs.len(), 0, "a staged log would get no records");
 
         observer.begin_progress(self.topics.iter().map(Topic::n_offsets).sum());
         let replaced = self.fill_and_swap(destination, observer);
@@ -278,7 +290,7 @@ impl<'a> Replacement<'a> {
         if checked.guards_clients { Ok(checked) } else { Err(RestoreError::OlderNode) }
     }
 
-    /// Fails if the swap would mislead a producer that is connected, or `only_warns`.
+    /// Fails if the swap would mislead a producer that may be running, or `only_warns`.
     ///
     /// This needn't be a part of the swap. A producer that isn't listed yet has appended nothing that was copied, so its
     /// first record lets the swap fail.
@@ -293,13 +305,9 @@ impl<'a> Replacement<'a> {
             return Ok(());
         }
 
-        let producers = self.check_guards(&firsts)?.producers;
-        for of_topic in producers.chunk_by(|one, next| one.topic == next.topic) {
-            let clients = of_topic.iter().map(|it| format!("{:?} at {}", it.client_id, it.address));
-            let risk = RestoreError::RunningProducers {
-                topic: LogName::new(&of_topic[0].topic)?,
-                clients: clients.collect(),
-            };
+        let checked = self.check_guards(&firsts)?;
+        self.producers.note(&checked);
+        for risk in firsts.iter().filter_map(|log| self.producers.risk(&log.entry.name, &checked)) {
             if !only_warns {
                 return Err(risk);
             }
@@ -316,7 +324,7 @@ impl<'a> Replacement<'a> {
 
     /// Drops the staged logs. If a swap has succeeded unnoticed, nothing is staged any more.
     fn give_up(&self, cause: RestoreError) -> RestoreError {
-        let firsts = self.topics.iter().map(|topic| &topic.logs[0].log.entry);
+        let firsts = self.topics.iter().map(|topic| &topic.logs[0].sent.log.entry);
         let topics = Vec::from_iter(firsts.map(|log| (log.name.clone(), Some(log.id))));
         let is_cancelled = self.server.cancel_restore(&topics).is_ok();
         RestoreError::GivenUp { cause: Box::new(cause), is_cancelled }

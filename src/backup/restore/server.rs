@@ -58,6 +58,9 @@ pub(crate) trait Server {
     /// The log start offset.
     fn start_of(&self, log: &LogEntry) -> Result<Offset, ClientError>;
 
+    /// The first offset that the log has lost before its oldest segment, if it has lost any.
+    fn first_lost(&self, log: &LogEntry) -> Result<Option<Offset>, ClientError>;
+
     /// Gives the server time before a request is repeated.
     fn wait(&self, time: Duration) {
         std::thread::sleep(time);

@@ -17,57 +17,67 @@ use crate::log::{
     Append, CatalogReader, Frames, GroupSummary, LogConfig, LogEntry, LogId, LogName, LogSet,
     LogSettings, LogSummary, NewRecord, Offset, SyncPolicy, TopicSummary,
 };
-use crate::wire::extended::CheckRestoreResponse;
+use crate::wire::extended::{CheckRestoreResponse, ConnectedProducer};
 use crate::wire::v1::RestoreChunk;
 
 fn topic() -> LogName {
     LogName::new("t").unwrap()
 }
 
-/// A directory with the topic, which has one partition.
+/// A directory with the topic. Each record has its value as its key.
 struct Directory {
     logs: LogSet,
     dir: TempDir,
 }
 
 impl Directory {
-    fn with(values: &[&str]) -> Directory {
+    fn with(partitions: &[&[&str]]) -> Directory {
         let dir = tempfile::tempdir().unwrap();
         let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
-        let logs = LogSet::open(dir.path(), config).unwrap();
-        logs.create(&topic(), LogSettings::default()).unwrap();
-        let directory = Directory { logs, dir };
-        values.iter().for_each(|value| directory.append(value));
+        let directory = Directory { logs: LogSet::open(dir.path(), config).unwrap(), dir };
+        for (number, values) in (0..).zip(partitions) {
+            directory
+                .logs
+                .create(&topic().partition(number).unwrap(), LogSettings::default())
+                .unwrap();
+            values.iter().for_each(|value| directory.append(number, value));
+        }
         directory
     }
 
-    fn append(&self, value: &str) {
-        let log = self.logs.get(&topic()).unwrap();
-        log.append(&Append::new(&[NewRecord::new(value.as_bytes())])).unwrap();
+    fn append(&self, partition: i32, value: &str) {
+        let log = self.logs.get(&topic().partition(partition).unwrap()).unwrap();
+        let record = NewRecord { key: Some(value.as_bytes()), ..NewRecord::new(value.as_bytes()) };
+        log.append(&Append::new(&[record])).unwrap();
         log.close().unwrap();
     }
 
-    fn entry(&self) -> LogEntry {
-        self.logs.list().unwrap().get(&topic()).unwrap().clone()
+    fn entries(&self) -> Vec<LogEntry> {
+        self.logs.list().unwrap().logs_of_topic(&topic()).cloned().collect()
     }
 
-    fn summary(&self) -> LogSummary {
-        let entry = self.entry();
+    fn summary(&self, log: &LogName) -> LogSummary {
+        let entry = self.logs.list().unwrap().get(log).unwrap().clone();
         LogSummary::of(&entry, &self.logs.catalog().read(&entry).unwrap().segments(), None)
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Staged {
     end: Offset,
     values: Vec<String>,
 }
 
+#[derive(Default)]
 struct Fake {
     /// `None` if the topic's name is free.
     live: Option<Directory>,
-    staged: RefCell<Option<Staged>>,
-    published: RefCell<Option<Vec<String>>>,
+    /// By partition, as is `published`.
+    staged: RefCell<Option<Vec<Staged>>>,
+    published: RefCell<Option<Vec<Vec<String>>>>,
+    /// Whether a producer is connected until the logs are staged, and whether the server restarts then.
+    has_producer: bool,
+    restarts: bool,
     /// The number of swaps that a producer is still going to get ahead of.
     n_races: Cell<u32>,
     n_requests: Cell<u32>,
@@ -97,10 +107,10 @@ impl Fake {
         self.live.as_ref().ok_or_else(|| rejection("no_such_topic"))
     }
 
-    fn publish(&self, end: Offset) {
+    fn publish(&self, ends: impl Iterator<Item = Offset>) {
         let staged = self.staged.take().expect("the logs are staged");
-        assert_eq!(staged.end, end, "a chunk is missing");
-        self.published.replace(Some(staged.values));
+        assert!(staged.iter().map(|log| log.end).eq(ends), "a chunk is missing");
+        self.published.replace(Some(staged.into_iter().map(|log| log.values).collect()));
     }
 }
 
@@ -110,14 +120,26 @@ impl Server for Fake {
         _: &[RestoredLog],
         _: bool,
     ) -> Result<CheckRestoreResponse, ClientError> {
+        let has_begun = self.staged.borrow().is_some();
+        let producer =
+            ConnectedProducer { topic: topic().to_string(), ..ConnectedProducer::default() };
         self.serve(|| {
-            Ok(CheckRestoreResponse { guards_clients: true, ..CheckRestoreResponse::default() })
+            Ok(CheckRestoreResponse {
+                guards_clients: true,
+                producers: if self.has_producer && !has_begun {
+                    vec![producer]
+                } else {
+                    Vec::new()
+                },
+                producers_id: u64::from(self.restarts && has_begun),
+                ..CheckRestoreResponse::default()
+            })
         })
     }
 
-    fn begin_restore(&self, _: &mut [RestoredLog], _: bool) -> Result<Option<u64>, ClientError> {
+    fn begin_restore(&self, logs: &mut [RestoredLog], _: bool) -> Result<Option<u64>, ClientError> {
         self.serve(|| {
-            self.staged.replace(Some(Staged::default()));
+            self.staged.replace(Some(vec![Staged::default(); logs.len()]));
             Ok(None)
         })
     }
@@ -130,7 +152,8 @@ impl Server for Fake {
         meanwhile();
         self.serve(|| {
             let mut staged = self.staged.borrow_mut();
-            let staged = staged.as_mut().expect("the logs are staged");
+            let partition = LogName::new(&chunk.log).unwrap().partition_number();
+            let staged = &mut staged.as_mut().expect("the logs are staged")[partition as usize];
             assert_eq!(staged.end, Offset(chunk.start_offset));
             let values = records(&chunk.frames)
                 .map(|(record, _)| String::from_utf8_lossy(record.value).into_owned());
@@ -142,7 +165,7 @@ impl Server for Fake {
 
     fn publish_restore(&self, logs: &[RestoredLog]) -> Result<(), ClientError> {
         self.serve(|| {
-            self.publish(logs[0].offsets.end);
+            self.publish(logs.iter().map(|log| log.offsets.end));
             Ok(())
         })
     }
@@ -152,12 +175,14 @@ impl Server for Fake {
             let live = self.live()?;
             if self.n_races.get() > 0 {
                 self.n_races.set(self.n_races.get() - 1);
-                live.append("racing");
+                live.append(swap.live.len() as i32 - 1, "racing");
             }
-            swap.live[0]
-                .check_end(live.summary().append_offset)
-                .map_err(|_| rejection("topic_busy"))?;
-            self.publish(swap.successors[0].offsets.end);
+            assert_eq!(swap.live.len(), live.entries().len(), "a live partition is unchecked");
+            for log in &swap.live {
+                let end = live.summary(&log.entry.name).append_offset;
+                log.check_end(end).map_err(|_| rejection("topic_busy"))?;
+            }
+            self.publish(swap.successors.iter().map(|log| log.offsets.end));
             Ok(())
         })
     }
@@ -178,17 +203,21 @@ impl Server for Fake {
     }
 
     fn describe_topic(&self, name: &LogName) -> Result<TopicSummary, ClientError> {
-        self.serve(|| Ok(TopicSummary { name: name.clone(), logs: vec![self.live()?.summary()] }))
+        self.serve(|| {
+            let live = self.live()?;
+            let logs = live.entries().iter().map(|log| live.summary(&log.name)).collect();
+            Ok(TopicSummary { name: name.clone(), logs })
+        })
     }
 
-    fn describe_log(&self, _: &LogName) -> Result<LogSummary, ClientError> {
-        self.serve(|| Ok(self.live()?.summary()))
+    fn describe_log(&self, log: &LogName) -> Result<LogSummary, ClientError> {
+        self.serve(|| Ok(self.live()?.summary(log)))
     }
 
     fn catalog(&self, _: &LogName) -> Result<CatalogVersion, ClientError> {
         self.serve(|| {
             Ok(CatalogVersion {
-                logs: vec![(self.live()?.entry(), Offset(0))],
+                logs: self.live()?.entries().into_iter().map(|log| (log, Offset(0))).collect(),
                 ids: None,
                 baselines: None,
                 has_stored_access: false,
@@ -204,41 +233,38 @@ impl Server for Fake {
         self.serve(|| Ok(self.live()?.logs.catalog().read(log).unwrap().frames(range).unwrap()))
     }
 
-    fn start_of(&self, _: &LogEntry) -> Result<Offset, ClientError> {
-        self.serve(|| Ok(self.live()?.summary().lowest))
+    fn start_of(&self, log: &LogEntry) -> Result<Offset, ClientError> {
+        self.serve(|| Ok(self.live()?.summary(&log.name).lowest))
+    }
+
+    fn first_lost(&self, _: &LogEntry) -> Result<Option<Offset>, ClientError> {
+        self.serve(|| Ok(None))
     }
 
     fn wait(&self, _: Duration) {}
 }
 
-fn restore(server: &Fake, backup: &Directory) -> Result<(), RestoreError> {
+fn restore(server: &Fake, backup: &Directory, options: &Options) -> Result<(), RestoreError> {
     let reader = &CatalogReader::open(backup.dir.path()).unwrap();
-    let sources =
-        vec![SourceLog::new(reader, &backup.entry(), Offset(0), &Alterations::default()).unwrap()];
+    let source = |log| SourceLog::new(reader, log, Offset(0), &Alterations::default()).unwrap();
+    let entries = backup.entries();
+    let sources = Vec::from_iter(entries.iter().map(source));
     let backup = SourceDir { path: backup.dir.path(), reader };
-    let options = Options::default();
     if server.live.is_none() {
-        return Restore::plan(server, backup, sources, None, &options)?.run(&Silent).map(drop);
+        return Restore::plan(server, backup, sources, None, options)?.run(&Silent).map(drop);
     }
-    let mut run = Replacement::compare(server, backup, &sources, &options)?;
+    let mut run = Replacement::compare(server, backup, &sources, options)?;
     run.plan()?;
     run.run(&Silent)
 }
 
-/// Restores the records "a" and "b" with each possible failure. `live` makes the live topic.
-fn fail_each_request(live: fn() -> Option<Directory>, expected: &[&str]) {
-    let backup = Directory::with(&["a", "b"]);
+/// Restores a backup with these partitions, with each possible failure. `live` makes the live topic.
+fn fail_each_request(backup: &[&[&str]], live: fn() -> Option<Directory>, expected: &[&[&str]]) {
+    let backup = Directory::with(backup);
     for (failing, loses_response) in (0..).flat_map(|number| [(number, false), (number, true)]) {
-        let server = Fake {
-            live: live(),
-            staged: RefCell::default(),
-            published: RefCell::default(),
-            n_races: Cell::new(1),
-            n_requests: Cell::new(0),
-            failing,
-            loses_response,
-        };
-        let result = restore(&server, &backup);
+        let n_races = Cell::new(1);
+        let server = Fake { live: live(), n_races, failing, loses_response, ..Fake::default() };
+        let result = restore(&server, &backup, &Options::default());
         let case = format!("request {failing}, loses its response: {loses_response}, {result:?}");
 
         match server.published.take() {
@@ -260,23 +286,70 @@ fn fail_each_request(live: fn() -> Option<Directory>, expected: &[&str]) {
     }
 }
 
+const ONE_PARTITION: &[&[&str]] = &[&["a", "b"]];
+
+/// With three partitions, the default partitioner puts these keys there.
+const THREE_PARTITIONS: &[&[&str]] = &[&["f"], &["a"], &["b"]];
+
 #[test]
 fn a_free_name_gets_the_whole_topic_or_none() {
-    fail_each_request(|| None, &["a", "b"]);
+    fail_each_request(THREE_PARTITIONS, || None, THREE_PARTITIONS);
 }
 
 #[test]
 fn a_topic_that_was_created_again_keeps_every_record() {
-    fail_each_request(|| Some(Directory::with(&["new"])), &["a", "b", "new", "racing"]);
+    let live = || Some(Directory::with(&[&["new"]]));
+    fail_each_request(ONE_PARTITION, live, &[&["a", "b", "new", "racing"]]);
 }
 
 #[test]
 fn an_emptied_topic_keeps_every_record() {
     let emptied = || {
-        let live = Directory::with(&["a", "b"]);
+        let live = Directory::with(&[&["a", "b"], &["added"]]);
         live.logs.get(&topic()).unwrap().trim(Offset(2)).unwrap();
-        live.append("new");
+        live.append(0, "new");
         Some(live)
     };
-    fail_each_request(emptied, &["a", "b", "new", "racing"]);
+    fail_each_request(ONE_PARTITION, emptied, &[&["a", "b", "new"], &["added", "racing"]]);
+}
+
+#[test]
+fn the_keys_of_a_topic_that_has_come_back_smaller_go_to_their_old_partitions() {
+    let live = || Some(Directory::with(&[&["d", "c"], &["g"]]));
+    fail_each_request(THREE_PARTITIONS, live, &[&["f", "g"], &["a", "c"], &["b", "d", "racing"]]);
+}
+
+#[test]
+fn a_topic_that_has_come_back_larger_loses_no_partition() {
+    let live = || Some(Directory::with(&[&["x"], &["y"], &["z"]]));
+    fail_each_request(ONE_PARTITION, live, &[&["a", "b", "x", "y", "z", "racing"]]);
+}
+
+#[test]
+fn with_the_same_number_of_partitions_no_record_moves() {
+    let live = || Some(Directory::with(&[&["c"], &["d"], &[]]));
+    fail_each_request(THREE_PARTITIONS, live, &[&["f", "c"], &["a", "d"], &["b", "racing"]]);
+}
+
+#[test]
+fn a_producer_counts_as_stopped_only_if_the_same_server_says_so() {
+    let backup = Directory::with(THREE_PARTITIONS);
+    let compacted = LogSettings { compact: true, ..LogSettings::default() };
+    backup.entries().iter().for_each(|log| backup.logs.configure(&log.name, compacted).unwrap());
+    for (has_producer, restarts, accepts_loss, swaps) in [
+        (true, true, false, false),
+        (true, true, true, true),
+        (true, false, false, true),
+        (false, true, false, true),
+    ] {
+        let live = Some(Directory::with(&[&["new"]]));
+        let server = Fake { live, has_producer, restarts, failing: u32::MAX, ..Fake::default() };
+        let result = restore(&server, &backup, &Options { accepts_loss, ..Options::default() });
+        assert_eq!(
+            (result.is_ok(), server.published.take().is_some()),
+            (swaps, swaps),
+            "{result:?}"
+        );
+        assert!(result.err().is_none_or(|error| error.to_string().contains("has restarted")));
+    }
 }

@@ -158,6 +158,10 @@ impl Destination<'_> {
         head: ChunkHead,
         frames: Vec<u8>,
     ) -> Result<(), RestoreError> {
+        debug_assert_eq!(
+            head.start, sent.log.offsets.end,
+            "records would be missing, or be there twice"
+        );
         let end = self.deliver(sent, head, frames, &mut || ())?;
         if end != head.end {
             return Err(RestoreError::LostChunks { expected: head.start, next: end });

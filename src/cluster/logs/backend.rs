@@ -24,8 +24,9 @@ use crate::service::{
     Backend, BrokerInfo, BrokerWatch, BucketAction, BucketStatus, KafkaAddresses, Limits,
     LogHandle, LogRef, LogTable, Reply, Retention, ServiceError, TransactionCoordinator,
 };
-use crate::wire::extended::{ConnectedProducer, ServerHealth};
+use crate::wire::extended::ServerHealth;
 use crate::wire::peers;
+use crate::wire::peers::ProducersResponse;
 use crate::wire::v1::RestoreDisk;
 
 impl Frontend {
@@ -220,7 +221,7 @@ impl Backend for Frontend {
     fn producers_at_leader<'a>(
         &'a self,
         topics: &'a [LogName],
-    ) -> Reply<'a, Option<Vec<ConnectedProducer>>> {
+    ) -> Reply<'a, Option<ProducersResponse>> {
         Box::pin(self.ask_for_producers(topics))
     }
 

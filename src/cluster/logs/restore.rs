@@ -12,7 +12,6 @@ use crate::cluster::peers::channels::Lane;
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{LogError, LogName};
 use crate::service::ServiceError;
-use crate::wire::extended::ConnectedProducer;
 use crate::wire::peers;
 use crate::wire::v1::RestoreDisk;
 
@@ -61,7 +60,7 @@ impl Frontend {
     pub(super) async fn ask_for_producers(
         &self,
         topics: &[LogName],
-    ) -> Result<Option<Vec<ConnectedProducer>>, ServiceError> {
+    ) -> Result<Option<peers::ProducersResponse>, ServiceError> {
         let member = &self.member;
         let leader = member.consensus.leader().ok_or_else(no_leader)?;
         if leader == member.id() {
@@ -71,7 +70,7 @@ impl Frontend {
         let topics = topics.iter().map(ToString::to_string).collect();
         let request = peers::ProducersRequest { route: Some(member.links.route(leader)), topics };
         match timeout(REPORT_TIME, client.list_producers(request)).await {
-            Ok(Ok(response)) => Ok(Some(response.into_inner().producers)),
+            Ok(Ok(response)) => Ok(Some(response.into_inner())),
             _ => Err(no_leader()),
         }
     }

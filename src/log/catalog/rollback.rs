@@ -25,6 +25,12 @@ impl Catalog {
         newer.filter(|feature| self.uses(*feature)).map(StoredFeature::obstacle).collect()
     }
 
+    /// The newest release that can read this catalog now, but not once it uses `feature`.
+    pub(crate) fn rollback_ended_by(&self, feature: StoredFeature) -> Option<Release> {
+        let unable = Release::OLDER.into_iter().rfind(|release| *release < feature.since());
+        unable.filter(|release| self.rollback_obstacles(*release).is_empty())
+    }
+
     /// Whether a stored feature is in use that an `earlier` state of this catalog didn't have.
     pub(crate) fn has_new_feature(&self, earlier: &Catalog) -> bool {
         StoredFeature::all().any(|feature| self.uses(feature) && !earlier.uses(feature))

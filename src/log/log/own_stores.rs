@@ -24,6 +24,15 @@ impl Log {
             && self.writer().check_store().is_err()
     }
 
+    /// Whether someone has deleted a store that is still open, so that its records are gone once it is closed.
+    pub(crate) fn reads_deleted_store(&self) -> bool {
+        // The lock keeps out retention and packing, which remove stores on purpose.
+        let _removing = self.removing.lock();
+        let segments = self.view.segments();
+        let mut kept = segments.iter().filter(|it| it.base >= self.view.segments_start());
+        kept.any(|segment| segment.files_if_open().is_some() && segment.is_removed())
+    }
+
     pub(in crate::log) fn first_frames(&self) -> FirstFrames {
         let segments = self.view.segments();
         // An empty segment may remember the frame of a write that has failed.

@@ -173,7 +173,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         broker.rejections.warn_of_connection(client.address, &connection.header.client_id, &reason);
     }
     let is_drained = connection.drain().await.is_ok();
-    if connection.is_ending {
+    if connection.is_ending || connection.shutdown.is_requested() {
         connection.produced.expect_retry();
     }
     if is_drained && connection.stream.shutdown().await.is_ok() {

@@ -23,7 +23,8 @@ use crate::service::{
     BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
 };
 use crate::text::bucket_status::BucketStatus;
-use crate::wire::extended::{ConnectedProducer, ServerHealth};
+use crate::wire::extended::ServerHealth;
+use crate::wire::peers::ProducersResponse;
 use crate::wire::v1::RestoreDisk;
 
 pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
@@ -90,7 +91,7 @@ pub(crate) trait Backend: Send + Sync {
     fn producers_at_leader<'a>(
         &'a self,
         _topics: &'a [LogName],
-    ) -> Reply<'a, Option<Vec<ConnectedProducer>>> {
+    ) -> Reply<'a, Option<ProducersResponse>> {
         Box::pin(async { Ok(None) })
     }
 

@@ -7,13 +7,14 @@ use super::backend::LogTable;
 use super::service::Logs;
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{
-    Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings, StoredFeature,
+    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings, Release,
+    StoredFeature,
 };
 use crate::service::vitals::Producers;
 use crate::service::{Retention, ServiceError};
 use crate::text::time::{display_time, exact_duration, now_us};
 use crate::text::words::{binary_bytes, exact_bytes};
-use crate::wire::{extended, v1};
+use crate::wire::{extended, peers, v1};
 
 impl Logs {
     /// Makes the checks of [`Logs::begin_restore`] as if the topics' names were free, and tells what a client has to
@@ -30,13 +31,21 @@ impl Logs {
         }
 
         let guards_clients = self.backend.may_store(StoredFeature::SwapEnds);
-        let mut producers = Vec::new();
-        if guards_clients && logs.iter().any(|log| log.entry.is_replacement) {
-            let names = logs.iter().map(|log| &log.entry.name);
-            let topics = Vec::from_iter(names.filter(|name| name.partition_number() == 0).cloned());
-            let at_leader = self.backend.producers_at_leader(&topics).await?;
-            producers = at_leader.unwrap_or_else(|| own_producers.of(&topics));
+        let replaced =
+            logs.iter().filter(|log| log.entry.is_replacement).map(|log| &log.entry.name);
+        let replaced =
+            Vec::from_iter(replaced.filter(|name| name.partition_number() == 0).cloned());
+        let mut listed = peers::ProducersResponse::default();
+        if guards_clients && !replaced.is_empty() {
+            let at_leader = self.backend.producers_at_leader(&replaced).await?;
+            listed = at_leader
+                .unwrap_or_else(|| own_producers.of(&replaced, self.backend.leading_term()));
         }
+        let feature =
+            if guards_clients { StoredFeature::SwapEnds } else { StoredFeature::Replacements };
+        let ended = if replaced.is_empty() { None } else { catalog.rollback_ended_by(feature) };
+        // A node gets a deleted file back from its peers.
+        let is_standalone = !self.backend.is_replicated();
 
         let limits = self.backend.limits();
         let retention = self.backend.default_retention();
@@ -48,7 +57,9 @@ impl Logs {
             compresses: self.backend.table().does_any_member_compress(),
             time_us: now_us(),
             guards_clients,
-            producers,
+            producers: listed.producers,
+            producers_id: listed.id,
+            ends_rollback_to: ended.map_or("", Release::name).to_owned(),
             disks: self.backend.restore_disks().await?,
             ..extended::CheckRestoreResponse::default()
         };
@@ -61,8 +72,13 @@ impl Logs {
             let published = existing.iter().filter(|log| !catalog.is_staged(&log.name, log.id));
             let mut topics = Vec::from_iter(published.map(|log| log.name.topic().to_owned()));
             topics.dedup();
+            let with_deleted_files = replaced.iter().filter(|topic| {
+                is_standalone
+                    && catalog.logs_of_topic(topic).any(|log| reads_deleted_file(table, log))
+            });
             Ok(extended::CheckRestoreResponse {
                 existing_topics: topics,
+                topics_with_deleted_files: with_deleted_files.map(ToString::to_string).collect(),
                 existing_bytes: existing.iter().map(|log| size_of_log(table, log)).sum(),
                 ..of_server
             })
@@ -116,6 +132,12 @@ pub(super) fn staged_sizes(table: &dyn LogTable, catalog: &Catalog) -> BTreeMap<
         *sizes.entry(log.name.topic_name()).or_default() += size_of_log(table, log);
     }
     sizes
+}
+
+fn reads_deleted_file(table: &dyn LogTable, log: &LogEntry) -> bool {
+    table
+        .log(log)
+        .is_ok_and(|log| log.files().lock.read().log().is_some_and(Log::reads_deleted_store))
 }
 
 fn size_of_log(table: &dyn LogTable, log: &LogEntry) -> u64 {

@@ -8,9 +8,10 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use crate::locks::Mutex;
-use crate::log::LogName;
 use crate::log::copies::restore::MAX_PAUSE;
+use crate::log::{LogId, LogName};
 use crate::wire::extended::ConnectedProducer;
+use crate::wire::peers::ProducersResponse;
 
 /// The most connections of a topic that are listed.
 const MAX_LISTED: usize = 10;
@@ -18,9 +19,19 @@ const MAX_LISTED: usize = 10;
 /// A client chooses its id, which may be much longer.
 const MAX_ID_CHARS: usize = 100;
 
-/// The connections by topic, and by their number.
-#[derive(Debug, Default)]
-pub(crate) struct Producers(Mutex<BTreeMap<(LogName, u64), Producer>>);
+#[derive(Debug)]
+pub(crate) struct Producers {
+    /// The connections by topic, and by their number.
+    connections: Mutex<BTreeMap<(LogName, u64), Producer>>,
+    /// A random number, by which a caller notices a restart.
+    id: u64,
+}
+
+impl Default for Producers {
+    fn default() -> Producers {
+        Producers { connections: Mutex::default(), id: LogId::random().0 }
+    }
+}
 
 #[derive(Debug)]
 struct Producer {
@@ -50,9 +61,9 @@ impl Producers {
         ProducedTopics { all: self, number, address, topics: HashSet::new() }
     }
 
-    /// The first few producers of each of these topics.
-    pub(crate) fn of(&self, topics: &[LogName]) -> Vec<ConnectedProducer> {
-        let all = self.0.lock();
+    /// The first few producers of each of these topics. `term` is the one in which this server leads, if it does.
+    pub(crate) fn of(&self, topics: &[LogName], term: Option<u64>) -> ProducersResponse {
+        let all = self.connections.lock();
         let of_topic = |topic: &LogName| {
             let connections = all.range((topic.clone(), 0)..=(topic.clone(), u64::MAX));
             connections.filter(|(_, producer)| producer.is_listed()).take(MAX_LISTED)
@@ -63,7 +74,7 @@ impl Producers {
                 client_id: producer.client_id.clone(),
                 address: producer.address.to_string(),
             });
-        listed.collect()
+        ProducersResponse { producers: listed.collect(), id: self.id ^ term.unwrap_or(0) }
     }
 }
 
@@ -74,14 +85,14 @@ impl ProducedTopics<'_> {
             self.topics.insert(topic.clone());
             let client_id = client_id.chars().take(MAX_ID_CHARS).collect();
             let producer = Producer { client_id, address: self.address, listed_until: None };
-            self.all.0.lock().insert((topic.clone(), self.number), producer);
+            self.all.connections.lock().insert((topic.clone(), self.number), producer);
         }
     }
 
     /// Keeps the entries for as long as a swap's pause lasts, since the client is going to send its batches again. A
-    /// pause closes the connections that meet it, and would otherwise hide them from the swap.
+    /// pause or a shutdown closes connections, and would otherwise hide them from the swap.
     pub(crate) fn expect_retry(&mut self) {
-        let mut all = self.all.0.lock();
+        let mut all = self.all.connections.lock();
         all.retain(|_, producer| producer.is_listed());
         for topic in self.topics.drain() {
             if let Some(producer) = all.get_mut(&(topic, self.number)) {
@@ -94,7 +105,7 @@ impl ProducedTopics<'_> {
 impl Drop for ProducedTopics<'_> {
     fn drop(&mut self) {
         for topic in self.topics.drain() {
-            self.all.0.lock().remove(&(topic, self.number));
+            self.all.connections.lock().remove(&(topic, self.number));
         }
     }
 }
@@ -111,11 +122,13 @@ mod tests {
             [0, 1].map(|number| producers.connect(number, ([127, 0, 0, 1], 1).into()));
         connections[0].note(&topics[0], "gone");
         connections[1].note(&topics[0], "retrying");
-        assert_eq!(producers.of(&topics).len(), 2);
+        assert_eq!(producers.of(&topics, None).producers.len(), 2);
         connections[1].expect_retry();
         drop(connections);
         assert_eq!(
-            Vec::from_iter(producers.of(&topics).into_iter().map(|it| it.client_id)),
+            Vec::from_iter(
+                producers.of(&topics, None).producers.into_iter().map(|it| it.client_id)
+            ),
             ["retrying"]
         );
     }

@@ -175,6 +175,31 @@ fn a_deleted_topic_comes_from_its_last_state_unless_the_loss_is_accepted() {
 }
 
 #[test]
+fn a_state_is_too_early_if_the_topic_was_restored_and_deleted_again() {
+    let server = Server::start();
+    server.append(0..5);
+    let first = save(&server);
+    server.on_server("topics delete t --yes").success();
+    server.flush();
+    undo(&server, &format!("t --at {first}")).success();
+    server.append(5..10);
+    let second = save(&server);
+    server.on_server("topics delete t --yes").success();
+    server.flush();
+
+    let later = format!("give --at {second}");
+    assert_fails(undo(&server, &format!("t --at {first}")), exit::PRECONDITION, &later);
+    // The topic that has the name now is no reason to fail, however long it is.
+    server.on_server("topics create t").success();
+    server.append(0..20);
+    server.flush();
+    assert_fails(undo(&server, &format!("t --replace --at {first}")), exit::PRECONDITION, &later);
+    undo(&server, &format!("t --replace --at {first} --accept-loss --dry-run")).success();
+    undo(&server, &format!("t --replace --at {second}")).success();
+    assert_eq!(read(&server), lines(0..10) + &lines(0..20));
+}
+
+#[test]
 fn what_cannot_succeed_is_rejected_before_the_download() {
     let (server, before, _) = emptied();
     let n_requests = server.s3.requests().len();

@@ -1,11 +1,14 @@
 //! A compacted topic that was created again: its deletions reach their keys, before and after the swap.
 
 use std::collections::BTreeSet;
+use std::io::{BufRead, BufReader};
 
 use super::replacing::{create_again, read};
 use super::support::{Scene, assert_rejected, document};
 use crate::broker::support::until;
+use crate::cli::support::wait;
 use crate::kafka::{Batch, Connection, Record};
+use crate::servers::NAMES;
 
 fn append(scene: &Scene, flags: &str, word: &str, n_keys: u32) {
     let lines = String::from_iter((0..n_keys).map(|number| format!("key{number}:{word}\n")));
@@ -167,4 +170,38 @@ fn a_swap_that_moves_keys_fails_while_a_producer_is_connected() {
 #[ignore = "slow; .ci/run runs it"]
 fn a_follower_knows_the_producers_of_its_leader() {
     assert_a_swap_waits_for_producers(&Scene::cluster());
+}
+
+/// Lets the server lose its list of producers while a run waits for one of them to stop.
+fn assert_a_run_remembers_producers(mut scene: Scene, forget: fn(&mut Scene)) {
+    back_up_and_delete(&scene, "", 30);
+    let producer = running_producer(&scene);
+    until("the check knows the producer", || {
+        scene.restore("t --replace --dry-run").stderr.contains(MISLED).then_some(())
+    });
+    let server = &scene.servers.grpc[scene.entry];
+    let mut run = scene
+        .source
+        .start(&format!("topics restore t --from log --replace --retry-for 1m --server {server}"));
+    let mut said = BufReader::new(run.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
+    assert!(said.any(|line| line.contains(MISLED)));
+
+    forget(&mut scene);
+    assert!(!wait(&mut run).success(), "{:?}", Vec::from_iter(said));
+    assert_eq!(read(&scene).len(), 1, "SWAPPED");
+    drop(producer);
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_run_that_has_seen_producers_fails_after_a_restart() {
+    assert_a_run_remembers_producers(Scene::standalone(&[]), Scene::kill_and_restart);
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_run_that_has_seen_producers_fails_after_a_change_of_the_leader() {
+    assert_a_run_remembers_producers(Scene::cluster(), |scene| {
+        scene.run(&format!("cluster lead {}", NAMES[scene.entry])).success();
+    });
 }

@@ -40,6 +40,76 @@ fn back_up_compacted(scene: &Scene) {
     append(scene, "new", 0..2);
 }
 
+/// Deletes the first segment of the topic `t`, which has to begin at offset 0.
+pub(super) fn lose_first_segment(dir: &Path) {
+    let store = first_store(dir);
+    fs::remove_file(store.with_extension("index")).expect("removed");
+    fs::remove_file(store).expect("removed");
+}
+
+/// Appends records to the topic `t`, of which two fill a segment of 1 KiB.
+pub(super) fn append_long(scene: &Scene, n_records: usize) {
+    let lines = format!("{}\n", "x".repeat(400)).repeat(n_records);
+    scene.run_at(0, "append --topic t --batch-records 1", &lines).success();
+}
+
+#[test]
+fn a_deleted_file_that_the_server_still_reads_is_mended() {
+    let mut scene = Scene::standalone(&[]);
+    scene.run("topics create t --segment-bytes 1KiB").success();
+    append_long(&scene, 6);
+    scene.run("backup log --log t").success();
+    let all = read(&scene);
+    lose_first_segment(&scene.servers.log_dir(0));
+
+    for flags in ["--replace --dry-run", "--replace"] {
+        let run = scene.restore(&format!("t {flags}"));
+        assert!(run.stderr.contains("only in a deleted file"), "{}", run.stderr);
+        assert_eq!(document(run)["topics"][0]["records"], 6);
+    }
+    assert_eq!(document(scene.restore("t --replace"))["unchanged_topics"], json!(["t"]));
+    scene.kill_and_restart();
+    assert_eq!(read(&scene), all, "LOST");
+}
+
+#[test]
+fn a_lost_start_that_the_backup_lacks_is_not_passed_over() {
+    let mut scene = Scene::standalone(&[]);
+    scene.run("topics create t --segment-bytes 1KiB").success();
+    scene.run("backup empty --log t").success();
+    append_long(&scene, 1);
+    scene.run("backup log --log t").success();
+    append_long(&scene, 5);
+    lose_first_segment(&scene.servers.log_dir(0));
+    scene.kill_and_restart();
+
+    let unchanged = scene.run("topics restore t --from empty --replace");
+    assert!(unchanged.stdout.contains("stays damaged"), "{}", unchanged.stdout);
+    assert_eq!(unchanged.exit, Some(3));
+    assert_rejected(&scene.restore("t --replace --dry-run"), "damaged");
+    assert_rejected(&scene.restore("t --replace"), "damaged");
+    scene.restore("t --replace --accept-loss").success();
+    assert_eq!(read(&scene).len(), 5);
+}
+
+#[test]
+fn a_source_that_has_lost_its_first_segment_needs_consent() {
+    let scene = Scene::standalone(&[]);
+    scene.source.run("topics create t --segment-bytes 1KiB").success();
+    let lines = format!("{}\n", "x".repeat(400)).repeat(6);
+    scene.source.run_with("append --topic t --batch-records 1", lines.as_bytes()).success();
+    // A server saves the bounds.
+    scene.source.serve().stop(Signal::TERM);
+    lose_first_segment(&scene.source.log());
+
+    for flags in ["--dry-run", "", "--replace"] {
+        assert_rejected(&scene.restore(&format!("t {flags}")), "backup_lacks_records");
+    }
+    let run = scene.restore("t --accept-loss");
+    assert!(run.stderr.contains("lacks offsets 0 to 1"), "{}", run.stderr);
+    assert_eq!(document(run)["topics"][0]["records"], 4);
+}
+
 #[test]
 fn a_damaged_segment_of_a_compacted_topic_is_restored() {
     let scene = Scene::standalone(&["--compact-delay=10ms"]);
@@ -68,9 +138,7 @@ fn a_compacted_segment_that_every_node_has_lost_is_restored() {
     }
     for node in scene.nodes.clone() {
         assert!(scene.servers.end(node, Signal::TERM));
-        let store = first_store(&scene.servers.log_dir(node));
-        fs::remove_file(store.with_extension("index")).expect("removed");
-        fs::remove_file(store).expect("removed");
+        lose_first_segment(&scene.servers.log_dir(node));
     }
     scene.nodes.clone().for_each(|node| scene.servers.start_one(node));
     assert_eq!(scene.run("read --topic t").exit, Some(3));

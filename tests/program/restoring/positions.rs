@@ -5,6 +5,7 @@ use std::fs;
 
 use rustix::process::Signal;
 
+use super::mending::{append_long, lose_first_segment};
 use super::replacing::{append, create_again, values};
 use super::support::{Scene, document};
 use crate::broker::support::{block_on, until};
@@ -81,6 +82,43 @@ fn a_fetch_below_the_start_continues_there_until_the_start_passes_the_swap() {
     assert_eq!(first_fetched(&scene, 0), Ok(Some(41)));
     expire_all(&scene);
     assert_eq!(first_fetched(&scene, 0), Err(code::OFFSET_OUT_OF_RANGE));
+}
+
+#[test]
+fn a_fetch_passes_a_lost_first_segment_only_once_its_loss_is_accepted() {
+    let mut scene = Scene::standalone(&[]);
+    scene.run("topics create t --segment-bytes 1KiB").success();
+    append_long(&scene, 2);
+    scene.run("backup log --log t").success();
+    scene.run("truncate --log t --before end").success();
+    scene.restore("t --replace").success();
+    append_long(&scene, 4);
+    assert!(scene.servers.end(0, Signal::TERM));
+    lose_first_segment(&scene.servers.log_dir(0));
+    scene.servers.start_one(0);
+    block_on(scene.servers.wait_for_status(0, "/readyz", 200));
+
+    assert_eq!(bound(&scene, "lowest_offset"), 2, "the start hasn't passed the end of the swap");
+    assert_eq!(first_fetched(&scene, 1), Err(code::OFFSET_OUT_OF_RANGE), "SKIPPED");
+    scene.run("truncate --log t --before 2").success();
+    assert_eq!(first_fetched(&scene, 1), Ok(Some(2)));
+}
+
+#[test]
+fn only_the_first_swap_says_which_rollback_it_ends() {
+    for (flags, release) in [(&[][..], "0.1.7"), (&["--compatible-with=0.1.7"][..], "0.1.6")] {
+        let scene = Scene::standalone(flags);
+        scene.run("topics create t").success();
+        append(&scene, "old", 0..2);
+        scene.run("backup log --log t").success();
+        let note = format!("rules out a rollback to {release} or older");
+        for (words, is_first) in [("--dry-run", true), ("", true), ("--dry-run", false)] {
+            scene.run("truncate --log t --before end").success();
+            let run = scene.restore(&format!("t --replace {words}"));
+            assert_eq!(run.stderr.contains(&note), is_first, "{}", run.stderr);
+            assert_eq!(document(run)["ends_rollback_to"].as_str(), is_first.then_some(release));
+        }
+    }
 }
 
 #[test]

@@ -58,6 +58,29 @@ fn assert_refused(scene: &Scene, flags: &str, code: &str) {
 }
 
 #[test]
+fn a_topic_is_called_complete_only_if_it_has_all_records_of_the_backup() {
+    let scene = Scene::standalone(&[]);
+    back_up(&scene, "");
+    let summary = |flags: &str| {
+        scene.run(&format!("topics restore t --from log --replace {flags}")).success()
+    };
+    assert!(summary("").contains("no record of the backup is missing"));
+
+    scene.kafka().delete_records("t", 10).expect("deleted");
+    scene.run("backup log --log t").success();
+    let said = summary("");
+    assert!(said.contains("it lacks only records that a client has deleted"), "{said}");
+
+    scene.run("topics set t --retain-age 1s").success();
+    until("the records have expired", || {
+        let read = scene.run("read --topic t");
+        (read.exit == Some(0) && read.stdout.is_empty()).then_some(())
+    });
+    let said = summary("--accept-loss");
+    assert!(said.contains("it lacks only records that retention would remove"), "{said}");
+}
+
+#[test]
 fn an_emptied_topic_keeps_its_offsets_and_settings_and_a_repetition_changes_nothing() {
     let scene = Scene::standalone(&[]);
     back_up(&scene, "");

@@ -18,6 +18,8 @@ pub(crate) struct LiveLog<'a> {
     pub(super) entry: LogEntry,
     /// The log's cursors and transactions as of this pass.
     pub(crate) listed: LogEntry,
+    /// The first offset that the log has lost before its start, if it has lost any.
+    pub(super) first_lost: Option<Offset>,
     /// The records that can be read in this pass. They end at the stable offset.
     pub(super) readable: Range<Offset>,
     /// The new logs have all committed records below this offset.
@@ -63,11 +65,14 @@ impl<'a> LiveLog<'a> {
                 problem: problem.to_string(),
             });
         }
+        let entry = LogEntry::new(found.name.clone(), found.id, found.settings)
+            .with_definition(found.definition.clone());
+        let first_lost = if found.lowest > Offset(0) { server.first_lost(&entry)? } else { None };
         let outcomes = SourceOutcomes::unused();
         Ok(LiveLog {
             server,
-            entry: LogEntry::new(found.name.clone(), found.id, found.settings)
-                .with_definition(found.definition.clone()),
+            entry,
+            first_lost,
             listed: LogEntry::default(),
             readable: found.lowest..found.lowest,
             copied_to: found.lowest,

@@ -74,6 +74,7 @@ pub(super) fn merge_next(
     };
 
     let merged = merge(&of_live, &of_backup);
+    debug_assert_eq!(merged.head.start, start, "the offsets in between would be left out");
     live.has_own_records |= merged.n_own > 0;
     let is_lost = of_live.0.n_lost == of_live.0.end.since(start);
     let is_intact = !is_removed && !is_damaged && !is_lost;

@@ -19,6 +19,7 @@ use crate::backup::restore::placement::Placement;
 use crate::backup::restore::plan::Plan;
 use crate::backup::restore::server::Server;
 use crate::backup::restore::transfer::{Destination, Sent};
+use crate::client::ClientError;
 use crate::log::copies::restore::live::{Merged, records};
 use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{ChunkHead, CopiedLog, RestoredLog};
@@ -33,10 +34,8 @@ pub(crate) struct Topic<'a> {
     pub(crate) sources: Vec<SourceLog>,
     pub(crate) live: Vec<LiveLog<'a>>,
     relation: Relation,
-    /// The new logs, once they are staged. Each has an item in the next two lists.
-    pub(crate) logs: Vec<Sent>,
-    first_live: Vec<Offset>,
-    limits: Vec<NewLimits>,
+    /// The new logs, once they are staged.
+    pub(super) logs: Vec<NewLog>,
     pub(super) schema_ids: SchemaIds,
     server_limit: Option<u64>,
     /// Whether the swap is told where the live logs lack records, so that it lets the other groups stay.
@@ -47,8 +46,18 @@ pub(crate) struct Topic<'a> {
     pub(crate) n_emptied: u64,
     /// The number of the backup's records that compaction has removed from the live topic, and would remove again.
     pub(crate) n_superseded: u64,
+    /// Whether the topic lacks no record, but is written anew because its server reads some from a deleted file.
+    pub(crate) has_deleted_files: bool,
     /// In a topic that stays as it is: the first damage at offsets that the backup lacks.
     pub(crate) damage: Option<RestoreError>,
+}
+
+/// One partition of the topic that takes the live one's place.
+pub(super) struct NewLog {
+    pub(super) sent: Sent,
+    /// The offset at which the records of the live topic begin.
+    first_live: Offset,
+    limits: NewLimits,
 }
 
 enum Relation {
@@ -95,19 +104,23 @@ impl<'a> Topic<'a> {
             live,
             relation,
             logs: Vec::new(),
-            first_live: Vec::new(),
-            limits: Vec::new(),
             server_limit: None,
             tells_holes: false,
             n_dropped_lost: 0,
             n_emptied: 0,
             n_superseded: 0,
+            has_deleted_files: false,
             damage: None,
         })
     }
 
     pub(crate) const fn keeps_offsets(&self) -> bool {
         matches!(self.relation, Relation::Continues(_))
+    }
+
+    /// The new logs, and what they have got.
+    pub(crate) fn sent(&self) -> Vec<&Sent> {
+        self.logs.iter().map(|log| &log.sent).collect()
     }
 
     /// Whether the backup has a record that the live topic lacks, or can mend its damage. This reads both up to the
@@ -129,6 +142,17 @@ impl<'a> Topic<'a> {
             });
         }
         Ok(false)
+    }
+
+    /// Asks whether the server reads live records from a deleted file. Its next start would lose those.
+    pub(super) fn find_deleted_files(&mut self, server: &dyn Server) -> Result<bool, RestoreError> {
+        self.has_deleted_files = match server.check_restore(&self.planned()[..1], true) {
+            Ok(checked) => !checked.topics_with_deleted_files.is_empty(),
+            // The server would reject a swap, and a topic that lacks nothing needs none.
+            Err(ClientError::Refused(_)) => false,
+            Err(error) => return Err(RestoreError::Step(error)),
+        };
+        Ok(self.has_deleted_files)
     }
 
     /// Compares each log with its backup from an offset on, and counts the records that compaction has removed. `None`
@@ -174,7 +198,10 @@ impl<'a> Topic<'a> {
     /// Whether the live topic is the one that the backup has copied, and lacks only what its retention or its compaction
     /// removes.
     pub(super) fn is_intact(&mut self, plan: &Plan<'_>) -> Result<bool, RestoreError> {
-        if !self.has_same_ids() {
+        if !self.has_same_ids()
+            || self.has_deleted_files
+            || self.live.iter().any(|log| log.first_lost.is_some())
+        {
             return Ok(false);
         }
         let mut starts = Vec::new();
@@ -206,7 +233,30 @@ impl<'a> Topic<'a> {
                 }
             }
         }
-        Ok(None)
+        Ok(self.find_lost_start())
+    }
+
+    /// The first oldest segments that a live log has lost, and that the backup can't bring back.
+    fn find_lost_start(&self) -> Option<RestoreError> {
+        self.live.iter().enumerate().find_map(|(number, live)| {
+            let offsets = live.first_lost?.max(live.listed.deleted_to)..live.found.lowest;
+            let source = if self.keeps_offsets() { self.sources.get(number) } else { None };
+            let is_covered = source
+                .map(SourceLog::offsets)
+                .is_some_and(|copied| copied.start <= offsets.start && offsets.end <= copied.end);
+            let is_lost = !offsets.is_empty() && !is_covered;
+            is_lost.then(|| RestoreError::LostStart { log: live.entry.name.clone(), offsets })
+        })
+    }
+
+    /// Fails if the swap would hide a loss, since the new logs don't know what the live ones have lost.
+    pub(super) fn check_lost_start(&self, accepts_loss: bool) -> Result<(), RestoreError> {
+        let Some(loss) = self.find_lost_start() else { return Ok(()) };
+        if !accepts_loss {
+            return Err(loss);
+        }
+        tracing::warn!("{loss}");
+        Ok(())
     }
 
     /// Fails if the live topic has removed delete markers that the backup never got.
@@ -272,7 +322,7 @@ impl<'a> Topic<'a> {
 
     /// The number of offsets that the first pass goes through.
     pub(super) fn n_offsets(&self) -> u64 {
-        let planned = self.logs.iter().map(|sent| sent.log.offsets.clone());
+        let planned = self.logs.iter().map(|log| log.sent.log.offsets.clone());
         let appended = if self.keeps_offsets() { &[] } else { self.live.as_slice() };
         let behind = appended.iter().map(|log| log.readable.clone());
         planned.chain(behind).map(|offsets| offsets.end.since(offsets.start)).sum()
@@ -282,26 +332,34 @@ impl<'a> Topic<'a> {
     pub(super) fn adopt(&mut self, staged: &mut impl Iterator<Item = Sent>, plan: &Plan<'_>) {
         let keeps_offsets = self.keeps_offsets();
         let n_logs = if keeps_offsets { self.live.len() } else { self.sources.len() };
-        self.logs = staged.take(n_logs).collect();
         self.server_limit = plan.server_limit();
         self.tells_holes = keeps_offsets && plan.guards_clients();
-        for (number, Sent { log, .. }) in self.logs.iter().enumerate() {
+
+        for (number, sent) in staged.take(n_logs).enumerate() {
+            let log = &sent.log;
+            debug_assert_eq!(
+                log.entry.name.topic(),
+                self.name.as_str(),
+                "records would go to another topic"
+            );
             let live = self.live.get_mut(if keeps_offsets { number } else { 0 });
             let settings = live.as_ref().map_or(log.entry.settings, |live| live.entry.settings);
             let counts_alike =
                 keeps_offsets && live.as_ref().is_some_and(|live| !live.has_waiting_records);
-            self.limits.push(NewLimits::of(plan, &log.entry, &settings, counts_alike));
-            match live {
+            let limits = NewLimits::of(plan, &log.entry, &settings, counts_alike);
+            let first_live = match live {
                 Some(live) if keeps_offsets => {
                     // A server adds a few bytes to each plain frame. Near a size limit, that could remove records.
                     let limit = log.entry.settings.size_limit(self.server_limit);
                     live.conversion.counts_all =
                         limit.is_some_and(|it| live.stored_bytes() > it / 2);
-                    self.first_live.push(live.found.lowest);
+                    live.found.lowest
                 }
-                _ => self.first_live.push(log.offsets.end),
-            }
+                _ => log.offsets.end,
+            };
+            self.logs.push(NewLog { sent, first_live, limits });
         }
+        debug_assert_eq!(self.logs.len(), n_logs, "the swap would drop a partition");
     }
 
     /// Sends what comes before any live record can: the whole backup, or else the gap before each log's start.
@@ -312,13 +370,14 @@ impl<'a> Topic<'a> {
     ) -> Result<(), RestoreError> {
         if !self.keeps_offsets() {
             let mut pairs = self.sources.iter().zip(&mut self.logs);
-            return pairs.try_for_each(|(source, sent)| {
-                to.deliver_log(self.backup, source, self.server_limit, sent, observer)
+            return pairs.try_for_each(|(source, log)| {
+                to.deliver_log(self.backup, source, self.server_limit, &mut log.sent, observer)
             });
         }
-        for sent in &mut self.logs {
+        for NewLog { sent, first_live, .. } in &mut self.logs {
             let start = sent.log.offsets.start;
-            sent.log.offsets.end = start;
+            debug_assert!(start <= *first_live, "the oldest live records would become a gap");
+            sent.log.offsets.end = Offset(0);
             if start > Offset(0) {
                 to.deliver_next(sent, ChunkHead::gap(Offset(0)..start), Vec::new())?;
             }
@@ -337,9 +396,13 @@ impl<'a> Topic<'a> {
             return (0..self.live.len())
                 .try_for_each(|number| self.copy_merged(number, to, observer));
         };
+
         let offsets = Vec::from_iter(self.live.iter().map(|log| log.copied_to..log.readable.end));
+        let (mut sent, mut limits): (Vec<_>, Vec<_>) =
+            self.logs.iter_mut().map(|log| (&mut log.sent, &mut log.limits)).unzip();
+        let mut n_due = sent.iter().map(|log| log.n_newer).sum::<u64>();
         to.append_behind(
-            &mut Vec::from_iter(&mut self.logs),
+            &mut sent,
             &offsets,
             &mut |number, range| {
                 let (head, frames) = self.live[number].read(range)?;
@@ -349,11 +412,18 @@ impl<'a> Topic<'a> {
                 Ok((head, frames))
             },
             &mut |partition, record| {
+                n_due += 1;
                 let partition = placement.place(partition, record.key)?;
                 self.schema_ids.admit(record)?;
-                self.limits[partition as usize].admit(record).map(|()| partition)
+                limits[partition as usize].admit(record).map(|()| partition)
             },
-        )
+        )?;
+        debug_assert_eq!(
+            sent.iter().map(|log| log.n_newer).sum::<u64>(),
+            n_due,
+            "the swap would drop live records that count as copied"
+        );
+        Ok(())
     }
 
     /// A pass over one partition of a topic that continues the backup.
@@ -364,7 +434,7 @@ impl<'a> Topic<'a> {
         observer: &dyn Observer,
     ) -> Result<(), RestoreError> {
         let live = &mut self.live[number];
-        let sent = &mut self.logs[number];
+        let NewLog { sent, limits, .. } = &mut self.logs[number];
         let source = self.sources.get(number).filter(|source| sent.log.offsets.end < source.end);
         let reader = source.map(|log| self.backup.read(|dir| log.open(dir, self.server_limit)));
         let mut reader = reader.transpose()?;
@@ -377,17 +447,19 @@ impl<'a> Topic<'a> {
             self.n_superseded += step.n_superseded(compacts);
 
             let Step { merged, live_frames, is_damaged, .. } = step;
-            let Merged { head, frames, n_filled, .. } = merged;
+            let Merged { head, frames, n_filled, n_own, n_shared, .. } = merged;
             if is_damaged {
                 self.n_emptied += head.end.since(head.start) - n_filled;
             }
+            let mut n_live = 0;
             for (record, _) in records(&live_frames).take_while(|(it, _)| it.offset < head.end) {
-                self.limits[number].admit(&record)?;
+                limits.admit(&record)?;
                 self.schema_ids.admit(&record)?;
-                sent.n_newer += 1;
-                sent.tally.n_records += 1;
+                n_live += 1;
             }
-            sent.tally.n_records += n_filled;
+            debug_assert_eq!(n_own + n_shared, n_live, "the swap would drop a live record");
+            sent.n_newer += n_live;
+            sent.tally.n_records += n_live + n_filled;
             sent.tally.n_lost += head.n_lost;
 
             to.deliver_next(sent, head, frames)?;
@@ -406,9 +478,11 @@ impl<'a> Topic<'a> {
     /// Adds a gap to each new log that ends before the live one of its number. A running consumer's position would
     /// otherwise be out of range after the swap, and it would jump to the end.
     pub(super) fn reach_live_ends(&mut self, to: Destination<'_>) -> Result<(), RestoreError> {
-        for (sent, live) in self.logs.iter_mut().zip(&self.live) {
+        let keeps_offsets = self.keeps_offsets();
+        for (NewLog { sent, .. }, live) in self.logs.iter_mut().zip(&self.live) {
             let missing = sent.log.offsets.end..live.copied_to;
             if !missing.is_empty() {
+                debug_assert!(!keeps_offsets, "the gap would take the place of live records");
                 to.deliver_next(sent, ChunkHead::gap(missing), Vec::new())?;
             }
         }
@@ -417,7 +491,8 @@ impl<'a> Topic<'a> {
 
     /// The new logs as they are now, with the backup's cursors.
     pub(super) fn successors(&self) -> Vec<Successor> {
-        let successor = |(number, Sent { log, .. }): (usize, &Sent)| {
+        let successor = |(number, new): (usize, &NewLog)| {
+            let log = &new.sent.log;
             let live = if self.tells_holes { self.live.get(number) } else { None };
             // An open transaction may hold the copy back before one of the backup's cursors.
             let within =
@@ -425,7 +500,7 @@ impl<'a> Topic<'a> {
             Successor {
                 entry: log.entry.with_cursors(log.entry.cursors().map(within)),
                 offsets: log.offsets.clone(),
-                first_live: self.first_live[number],
+                first_live: new.first_live,
                 keeps_offsets: self.keeps_offsets(),
                 holes_end: live.map(|live| live.holes_end.max(live.readable.start)),
             }

@@ -33,6 +33,11 @@ pub(crate) struct Deleted {
 }
 
 impl Deleted {
+    /// Whether a restore of this log from `start` on leaves out any of these records.
+    pub(crate) fn has_records_before(&self, log: &LogName, start: Offset) -> bool {
+        self.log.name == *log && self.records.has_records() && self.records.offsets.start < start
+    }
+
     pub(crate) fn to_json(&self) -> Value {
         let range =
             |it: &Range<Offset>| json!({"first_offset": it.start.0, "end_offset": it.end.0});

@@ -149,7 +149,7 @@ impl Command<'_> {
                 run.plan.existing_topics().iter().all(|taken| taken != topic.as_str())
             };
             state.check_not_early(
-                &Vec::from_iter(args.topics.iter().filter(is_free)),
+                &Vec::from_iter(args.topics.iter().filter(is_free).map(|topic| (topic, None))),
                 args.accept_loss,
             )?;
         }
@@ -198,6 +198,12 @@ impl Command<'_> {
             }
         }
         removed::check(&removed, args.accept_loss)?;
+        if let Some(release) = replacement_report::ended_rollback(&run) {
+            context.note(&format!(
+                "a replacement rules out a rollback to {release} or older; that matters only if you have just upgraded \
+                 from such a version"
+            ));
+        }
         run.run(&Progress::new(context, args.dry_run)).map_err(failed)?;
         let missing = run.missing_schemas().map_err(failed)?;
 

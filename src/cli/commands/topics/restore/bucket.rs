@@ -18,8 +18,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::system::blocking_client::runtime;
 use crate::cli::system::download_folder::DownloadFolder;
-use crate::log::LogName;
 use crate::log::fs::OsFileSystem;
+use crate::log::{LogId, LogName};
 use crate::text::time::display_time;
 use crate::text::time_point::TimePoint;
 use crate::text::words::named;
@@ -164,14 +164,16 @@ impl State {
     }
 
     /// Fails if a later state has more records of a topic that was `deleted`. A second run couldn't add them, since
-    /// newer records would have their offsets by then.
+    /// newer records would have their offsets by then. Each topic comes with the id of the one that has its name now.
     pub(super) fn check_not_early(
         &self,
-        deleted: &[&LogName],
+        deleted: &[(&LogName, Option<LogId>)],
         accepts_loss: bool,
     ) -> Result<(), Failure> {
-        for topic in deleted {
-            let Some(later_us) = self.runtime.block_on(self.restore.later_state_of(topic))? else {
+        for (topic, live) in deleted {
+            let Some(later_us) =
+                self.runtime.block_on(self.restore.later_state_of(topic, *live))?
+            else {
                 continue;
             };
             let later = display_time(later_us);

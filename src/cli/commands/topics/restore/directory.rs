@@ -8,6 +8,7 @@ use crate::backup::{BackupError, Source};
 use crate::cli::commands::restore::source::{self, Choice, Deleted};
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
@@ -15,6 +16,7 @@ use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::fs::DirLock;
 use crate::log::{CatalogReader, LogEntry, LogName, Offset};
+use crate::text::words::offset_range;
 
 pub(super) struct LockedDir {
     path: PathBuf,
@@ -62,7 +64,7 @@ impl LockedDir {
                 let bounds = source.bounds_to_copy(entry, Offset(0)).map_err(failed)?;
                 let start = bounds.offsets.start;
                 bounds.damage.map_or_else(|| source.check_outcomes(entry), Err).map_err(failed)?;
-                self.check_keys(entry)?;
+                self.check_start(entry)?;
                 logs.push(backup.read(|dir| SourceLog::new(dir, entry, start, alterations))?);
             }
         }
@@ -70,8 +72,16 @@ impl LockedDir {
         Ok(logs)
     }
 
-    fn check_keys(&self, log: &LogEntry) -> Result<(), Failure> {
-        let Err(failure) = source::check_keys(&self.target, log) else { return Ok(()) };
+    /// Fails if a log has lost its oldest segments, since the restored topic wouldn't show that.
+    fn check_start(&self, log: &LogEntry) -> Result<(), Failure> {
+        let bounds = self.target.bounds(log, Offset(0))?;
+        let Some(first_lost) = bounds.first_lost else { return Ok(()) };
+        let failure = source::check_keys(&self.target, log).err().unwrap_or_else(|| {
+            let lost = offset_range(&(first_lost..bounds.offsets.start));
+            let message = format!("the backup of {} lacks {lost}, which were lost", log.name);
+            Failure::new(Exit::Damaged, "backup_lacks_records", message)
+                .hint("use another backup, or add --accept-loss to restore the other records")
+        });
         if !self.accepts_loss {
             return Err(failure.about(&self.path));
         }

@@ -121,4 +121,8 @@ impl Server for BlockingClient {
     fn start_of(&self, log: &LogEntry) -> Result<Offset, ClientError> {
         Ok(self.block_on(self.of(log).status(&[]))?.log.lowest)
     }
+
+    fn first_lost(&self, log: &LogEntry) -> Result<Option<Offset>, ClientError> {
+        Ok(self.block_on(self.of(log).status(&[]))?.first_lost)
+    }
 }

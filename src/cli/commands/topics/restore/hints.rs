@@ -19,6 +19,8 @@ const KEEP_COMPACTION: &str = "the backup has compacted these offsets, so turn t
                                --no-compact, or restore beside the topic with --as";
 const REGISTER_AGAIN: &str = "save the response to `GET /schemas`, stop the producers, delete the topic and restore it; \
                               then register the saved schemas again, which gives them their ids back";
+const ACCEPT_LOST_START: &str =
+    "try a backup that has those records, or add --accept-loss to go on without them";
 const STOP_PRODUCERS: &str =
     "stop them until the swap is done, or add --accept-loss and restart them right after it";
 const ACCEPT_KEYS: &str = "add --accept-loss to restore the older records, and to accept that deleted keys may return with them";
@@ -72,6 +74,7 @@ impl From<RestoreError> for Failure {
             RestoreError::LiveProblem { .. } => {
                 Failure::new(Exit::Failed, "failed", message).hint(MEND_FIRST)
             }
+            RestoreError::LostStart { .. } => Failure::new(Exit::Damaged, "damaged", message).hint(ACCEPT_LOST_START),
             RestoreError::NotReadable { .. } => {
                 Failure::new(Exit::Failed, "permission_denied", message)
                     .hint("ask for the permission `consume` on the topic")
@@ -91,7 +94,7 @@ impl From<RestoreError> for Failure {
                  if the producers name their partitions",
                 fits.name()
             )),
-            RestoreError::RunningProducers { clients, .. } => {
+            RestoreError::RunningProducers { clients, .. } | RestoreError::UnseenProducers { clients, .. } => {
                 unmet("deleted_keys").hint(STOP_PRODUCERS).field("clients", clients)
             }
             RestoreError::OlderNode => unmet(UPGRADE_NEEDED),
@@ -138,7 +141,7 @@ fn explain_rule(error: LogError) -> Failure {
     }
 }
 
-/// Says what a replacement leaves that has failed after it had begun.
+/// Tells the user what a failed replacement has left on the server.
 fn explain_given_up(failure: Failure, is_cancelled: bool) -> Failure {
     let failure = match &*failure.code {
         "topic_exists" => failure.hint("somebody has cancelled the restore, or finished another one"),

@@ -13,7 +13,8 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
 use crate::decoding::DEFAULT_TOPIC;
-use crate::log::{GroupSummary, LogEntry};
+use crate::log::copies::restore::source::SourceLog;
+use crate::log::{GroupSummary, LogEntry, Offset};
 use crate::text::printable::printable;
 use crate::text::words::{counted, named, offset_range};
 
@@ -30,6 +31,7 @@ pub(super) fn print(
     let mut document =
         report.document(&Vec::from_iter(replaced.iter().map(|it| to_json(it, groups))));
     document["unchanged_topics"] = unchanged.iter().map(|it| it.name.as_str()).collect();
+    document["ends_rollback_to"] = json!(ended_rollback(run));
     schema_imports::add_to(&mut document, missing);
     document["compacted_records"] = json!({});
     for topic in replaced.iter().chain(unchanged).filter(|it| it.n_superseded > 0) {
@@ -46,19 +48,10 @@ pub(super) fn print(
     let mut sentences =
         Vec::from_iter(replaced.iter().map(|it| format!("{verb} {}", describe(it))));
     let mut complete = Vec::new();
-    for Topic { name, n_superseded, damage, .. } in unchanged {
-        if damage.is_some() {
-            sentences
-                .push(format!("topic {name} stays damaged: the backup lacks its damaged records"));
-        } else if name.as_str() == DEFAULT_TOPIC && !missing.is_empty() {
-            sentences.push(format!("topic {name} stays as it is"));
-        } else if *n_superseded == 0 {
-            complete.push(name.as_str());
-        } else {
-            let records = counted(*n_superseded, "record");
-            sentences.push(format!(
-                "topic {name} stays as it is: it lacks only {records} that compaction has removed"
-            ));
+    for topic in unchanged {
+        match describe_incomplete(topic, report, missing) {
+            Some(sentence) => sentences.push(format!("topic {} {sentence}", topic.name)),
+            None => complete.push(topic.name.as_str()),
         }
     }
     if let Some(topics) = named("topic", &complete) {
@@ -72,10 +65,47 @@ pub(super) fn print(
     for topic in replaced {
         print_cursors(topic, groups, out)?;
         if report.is_dry_run {
-            print_settings(&topic.logs, context, out)?;
+            print_settings(&topic.sent(), context, out)?;
         }
     }
     schema_imports::print(missing, out)
+}
+
+/// Why a topic stays as it is, unless it has all records of the backup. The text follows the topic's name.
+fn describe_incomplete(
+    topic: &Topic<'_>,
+    report: &Report<'_>,
+    missing: &[MissingSchema],
+) -> Option<String> {
+    if topic.damage.is_some() {
+        return Some("stays damaged: the backup lacks its damaged records".to_owned());
+    }
+    if topic.name.as_str() == DEFAULT_TOPIC && !missing.is_empty() {
+        return Some("stays as it is".to_owned());
+    }
+
+    let mut lacking = Vec::new();
+    if topic.n_superseded > 0 {
+        lacking
+            .push(format!("{} that compaction has removed", counted(topic.n_superseded, "record")));
+    }
+    if report.left_out.iter().any(|(log, _)| log.topic() == topic.name.as_str()) {
+        lacking.push("records that retention would remove at once".to_owned());
+    }
+    let hides_deleted = |log: &SourceLog| {
+        report.deleted.iter().any(|it| it.has_records_before(&log.entry.name, log.offsets().start))
+    };
+    let lacks_start = |(log, live): (&SourceLog, Offset)| live > Offset(0) && hides_deleted(log);
+    if topic.sources.iter().zip(topic.live.iter().map(|it| it.found.lowest)).any(lacks_start) {
+        lacking.push("records that a client has deleted".to_owned());
+    }
+    (!lacking.is_empty())
+        .then(|| format!("stays as it is: it lacks only {}", lacking.join(", and ")))
+}
+
+/// The newest release to which the server can roll back before this run, but not after it.
+pub(super) fn ended_rollback<'a>(run: &'a Replacement<'_>) -> Option<&'a str> {
+    if run.topics.is_empty() { None } else { run.plan.as_ref()?.ends_rollback_to() }
 }
 
 /// Fails if a topic has damage that the backup can't mend.
@@ -122,18 +152,25 @@ pub(super) fn warn(run: &Replacement<'_>) {
 
 fn warn_of_partitions(topic: &Topic<'_>) {
     let n_before = topic.live.len();
-    if n_before > 0 && n_before != topic.logs.len() {
+    let n_after = topic.sent().len();
+    if n_before > 0 && n_before != n_after {
         tracing::warn!(
-            "topic {} goes from {} to {}. Running producers use the old number until they renew their metadata, so \
+            "topic {} goes from {} to {n_after}. Running producers use the old number until they renew their metadata, so \
              restart them after the swap if the topic is compacted, or if the order of a key matters",
             topic.name,
-            counted(n_before as u64, "partition"),
-            topic.logs.len()
+            counted(n_before as u64, "partition")
         );
     }
 }
 
 fn warn_of_missing(topic: &Topic<'_>) {
+    if topic.has_deleted_files {
+        tracing::warn!(
+            "{}: the live topic has some records only in a deleted file that its server keeps open, so it has to be \
+             written anew",
+            topic.name
+        );
+    }
     if topic.n_emptied > 0 {
         tracing::warn!(
             "{}: no record is restored at {} in damaged parts of the topic, because the backup knows them as \
@@ -162,12 +199,13 @@ fn warn_of_missing(topic: &Topic<'_>) {
 }
 
 fn describe(topic: &Topic<'_>) -> String {
-    let n_live = topic.logs.iter().map(|sent| sent.n_newer).sum::<u64>();
-    let n_records = topic.logs.iter().map(|sent| sent.tally.n_records).sum::<u64>();
+    let logs = topic.sent();
+    let n_live = logs.iter().map(|sent| sent.n_newer).sum::<u64>();
+    let n_records = logs.iter().map(|sent| sent.tally.n_records).sum::<u64>();
     format!(
         "topic {} with {}: {} from the backup, and {n_live} from the live topic {}",
         topic.name,
-        counted(topic.logs.len() as u64, "partition"),
+        counted(logs.len() as u64, "partition"),
         counted(n_records - n_live, "record"),
         if topic.keeps_offsets() { "at their offsets" } else { "behind them" }
     )
@@ -178,7 +216,7 @@ fn to_json(topic: &Topic<'_>, groups: &[GroupSummary]) -> Value {
     let cursors = entries.iter().flat_map(|log| log.cursors().map(move |cursor| (log, cursor)));
     let groups = entries.iter().flat_map(LogEntry::cursors).filter(|it| it.is_group);
     let groups = BTreeSet::from_iter(groups.map(|it| &it.name));
-    let (_, mut document) = describe_topic(&topic.logs);
+    let (_, mut document) = describe_topic(&topic.sent());
     document["keeps_offsets"] = topic.keeps_offsets().into();
     document["groups"] = json!(groups);
     document["cursors"] = cursors

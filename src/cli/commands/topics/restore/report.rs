@@ -36,8 +36,8 @@ impl Report<'_> {
         context: &Context,
         out: &mut impl Write,
     ) -> io::Result<()> {
-        let topics =
-            Vec::from_iter(self.logs.chunk_by(|one, next| topic_of(one) == topic_of(next)));
+        let logs = Vec::from_iter(self.logs);
+        let topics = Vec::from_iter(logs.chunk_by(|one, next| topic_of(one) == topic_of(next)));
         let (sentences, documents): (Vec<_>, Vec<_>) =
             topics.iter().map(|logs| describe_topic(logs)).unzip();
         let document = self.document(&documents);
@@ -102,11 +102,11 @@ fn topic_of(sent: &Sent) -> &str {
 
 /// Prints a line for each run of partitions that have the same settings.
 pub(super) fn print_settings(
-    logs: &[Sent],
+    logs: &[&Sent],
     context: &Context,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let name = topic_of(&logs[0]);
+    let name = topic_of(logs[0]);
     for same in logs.chunk_by(|one, next| one.log.entry.settings == next.log.entry.settings) {
         let entry = &same[0].log.entry;
         let owner = if same.len() == logs.len() {
@@ -128,9 +128,9 @@ pub(super) fn print_settings(
 }
 
 /// Also warns of the records that the topic lacks.
-pub(super) fn describe_topic(logs: &[Sent]) -> (String, Value) {
-    let name = topic_of(&logs[0]);
-    let sum = |number: fn(&Sent) -> u64| logs.iter().map(number).sum::<u64>();
+pub(super) fn describe_topic(logs: &[&Sent]) -> (String, Value) {
+    let name = topic_of(logs[0]);
+    let sum = |number: fn(&Sent) -> u64| logs.iter().copied().map(number).sum::<u64>();
     let n_records = sum(|sent| sent.tally.n_records);
     let n_newer = sum(|sent| sent.n_newer);
     let n_undecided = sum(|sent| sent.tally.n_undecided);
@@ -168,7 +168,7 @@ pub(super) fn describe_topic(logs: &[Sent]) -> (String, Value) {
         "undecided_records": n_undecided,
         "lost_offsets": n_lost,
         "groups": groups,
-        "logs": Vec::from_iter(logs.iter().map(describe_log)),
+        "logs": Vec::from_iter(logs.iter().copied().map(describe_log)),
     });
     (sentence, document)
 }
