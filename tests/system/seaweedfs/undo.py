@@ -33,10 +33,12 @@ class Drill:
         return run(f"proglog {words} --server {self.nodes.all('grpc')}")
 
     def commands(self, heading: str) -> list[str]:
-        section = (ROOT / "docs/undo.md").read_text().split(f"# {heading}\n")[1].split("\n## ")[0]
+        section = (ROOT / "docs/undo.md").read_text().split(f"# {heading}\n")[1].split("\n#")[0]
         section = section.replace("log-a:8400", self.nodes.all("grpc")).replace("orders", self.topic)
         section = section.replace("/backup/proglog", "before" if self.url else "copy")
-        return re.findall(r"(?:^    .*\n)+", section.replace("s3://backups/proglog", self.url or ""), re.M)
+        blocks = re.findall(r"(?:^    .*\n)+", section.replace("s3://backups/proglog", self.url or ""), re.M)
+        # A command with a prompt is followed by its output, which tests/harness/session compares.
+        return [it.splitlines()[0].removeprefix("    $ ") if it.startswith("    $ ") else it for it in blocks]
 
     def send(self, word: str, count: int) -> None:
         records = [{"key": f"key {n}", "value": f"{word} {n}"} for n in range(count)]
@@ -83,10 +85,10 @@ class Drill:
     def undo(self, mistake: str, fits_twice: bool) -> None:
         commands = self.commands("Bring the topic back")
         if self.url:
-            [command] = self.commands("Undo a mistake" if fits_twice else "From a bucket")
+            [command] = self.commands("From a bucket" if fits_twice else "Download only once")
             command = re.sub(r"--at \S+", f"--at {self.logged_time()}", command)
             if fits_twice:
-                commands = [command.replace("--replace", "--replace --dry-run"), command]
+                commands = [command, command.replace("--dry-run", "")]
             else:
                 run(command)
         flags = "--include-deleted" if mistake == "emptied" and fits_twice and not self.url else ""
@@ -101,7 +103,7 @@ class Drill:
 
         # The download has the offsets from before the mistake. The directory has had another run since.
         if mistake in ("emptied", "expired") and not self.url:
-            run(self.commands("Afterwards")[0].replace("@-3h", "start"))
+            run(self.commands("A group has jumped ahead")[0].replace("@-3h", "start"))
         elif not fits_twice and self.url:
             assert len(noted) == N_PARTITIONS, noted
             [reset] = self.commands("A group was reset")
