@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;
-use std::thread;
+use std::{mem, thread};
 
 use super::segment_check::{SegmentCheck, check_segment};
 use crate::locks::Mutex;
@@ -12,14 +12,105 @@ use crate::log::frames::processor_slot::ProcessorSlot;
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::segment_state::State;
 
-/// Checks all segments, with a thread for each CPU. Returns the results in the order of the segments.
+/// How often a segment or a log is checked if a writer keeps changing it meanwhile.
+const ATTEMPTS: u32 = 5;
+
+/// Checks all segments of a log whose lock the caller holds. Returns the results in the order of the segments.
+pub(super) fn check_locked(dir: &LogDir) -> Result<Vec<SegmentCheck>, LogError> {
+    let check = |files| check_segment(dir, files, OtherWriter::None, &|_| {});
+    in_order(check_each(dir.list()?.segments, false, check))
+}
+
+/// Like [`check_locked`], for a log that a writer may change meanwhile. `live_writer` is whether it has one now.
 pub(super) fn check_all(
     dir: &LogDir,
     live_writer: bool,
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Vec<SegmentCheck>, LogError> {
-    let segments = dir.list_for_reader(live_writer)?.segments;
-    let newest = segments.last().map(|files| files.base);
+    let mut checks = Vec::new();
+    for _ in 0..ATTEMPTS {
+        let mut segments = Vec::new();
+        for files in dir.list_for_reader()? {
+            if !dir.is_being_removed(files)? {
+                segments.push(files);
+            }
+        }
+        let n_listed = segments.len();
+        let check = |files| {
+            examine::or_its_pack(dir, files, |files| {
+                check_settled(dir, files, live_writer, progress)
+            })
+        };
+        checks = without_removed(dir, check_each(segments, live_writer, check))?;
+        if !checks.is_empty() || n_listed == 0 {
+            break;
+        }
+    }
+    Ok(checks)
+}
+
+/// Checks a segment, and again if that finds something which a writer may have caused: one that has started or ended
+/// meanwhile, or has replaced or sealed the files.
+fn check_settled(
+    dir: &LogDir,
+    files: SegmentFiles,
+    mut has_writer: bool,
+    progress: &(dyn Fn(u64) + Sync),
+) -> Result<SegmentCheck, LogError> {
+    let mut n_attempts = 0;
+    loop {
+        let before = dir.identify_segment(files.base);
+        let is_live = has_writer && files.next_base.is_none();
+        let other_writer = if is_live { OtherWriter::Live } else { OtherWriter::None };
+        let mut check = check_segment(dir, files, other_writer, progress)?;
+        // The writer is about to replace the index.
+        if has_writer
+            && matches!(check.examined.state, State::StalePack { has_intact_outline: true })
+        {
+            check.examined.state = State::Clean;
+        }
+
+        n_attempts += 1;
+        let is_intact =
+            check.findings.is_empty() && matches!(check.examined.state, State::Clean | State::Live);
+        if is_intact || n_attempts == ATTEMPTS {
+            return Ok(check);
+        }
+        let had_writer = mem::replace(&mut has_writer, dir.has_writer()?);
+        if had_writer == has_writer && dir.identify_segment(files.base) == before {
+            return Ok(check);
+        }
+    }
+}
+
+/// Leaves out the segments that were removed before their turn. Retention removes the oldest first, so the segments
+/// before those are gone, too, and must not seem to be followed by a gap.
+fn without_removed(dir: &LogDir, mut results: Vec<Checked>) -> Result<Vec<SegmentCheck>, LogError> {
+    let mut removed_to = None;
+    for (files, check) in &results {
+        if check.as_ref().is_err_and(LogError::is_not_found) && dir.was_removed(*files)? {
+            removed_to = removed_to.max(Some(files.base));
+        }
+    }
+    if let Some(removed_to) = removed_to {
+        let oldest = dir.list()?.segments.first().map_or(removed_to, |oldest| oldest.base);
+        results.retain(|(files, check)| {
+            let is_missing = check.as_ref().is_err_and(LogError::is_not_found);
+            !is_missing && files.base >= oldest.min(removed_to)
+        });
+    }
+    in_order(results)
+}
+
+/// A listed segment with its check.
+type Checked = (SegmentFiles, Result<SegmentCheck, LogError>);
+
+/// Calls `check` for each segment, with a thread for each CPU.
+fn check_each(
+    segments: Vec<SegmentFiles>,
+    live_writer: bool,
+    check: impl Fn(SegmentFiles) -> Result<SegmentCheck, LogError> + Sync,
+) -> Vec<Checked> {
     let n_threads = thread::available_parallelism().map_or(1, usize::from).min(segments.len());
     let unchecked = Mutex::new(VecDeque::from(segments));
     let checks = Mutex::new(Vec::new());
@@ -29,14 +120,11 @@ pub(super) fn check_all(
     let _slots: Vec<ProcessorSlot> = (0..n_threads).map_while(|_| ProcessorSlot::take()).collect();
     let work = || {
         while let Some(files) = pop(&unchecked) {
-            let is_live = live_writer && Some(files.base) == newest;
-            let other_writer = if is_live { OtherWriter::Live } else { OtherWriter::None };
             if live_writer && is_covered(&checks.lock(), files) {
                 continue;
             }
-            let check = |files| check_segment(dir, files, other_writer, progress);
-            let check = examine::or_its_pack(dir, files, check);
-            checks.lock().push(check);
+            let check = check(files);
+            checks.lock().push((files, check));
         }
     };
 
@@ -48,27 +136,21 @@ pub(super) fn check_all(
         work();
     });
 
-    let mut checks = checks.into_inner();
-    // A live writer may have removed an old segment after it was listed.
-    checks.retain(|check| !(live_writer && check.as_ref().is_err_and(LogError::is_not_found)));
-    let mut checks = checks.into_iter().collect::<Result<Vec<_>, _>>()?;
+    checks.into_inner()
+}
+
+fn in_order(results: Vec<Checked>) -> Result<Vec<SegmentCheck>, LogError> {
+    let mut checks = results.into_iter().map(|(_, check)| check).collect::<Result<Vec<_>, _>>()?;
     checks.sort_by_key(|SegmentCheck { examined, .. }| {
         (examined.base(), examined.pack.is_none(), Reverse(examined.next()))
     });
-
-    for SegmentCheck { examined, .. } in checks.iter_mut().filter(|_| live_writer) {
-        // The writer is about to replace the index.
-        if let State::StalePack { has_intact_outline: true } = examined.state {
-            examined.state = State::Clean;
-        }
-    }
     Ok(checks)
 }
 
 /// Whether a pack that was checked has taken the segment's place.
-fn is_covered(checks: &[Result<SegmentCheck, LogError>], files: SegmentFiles) -> bool {
+fn is_covered(checks: &[Checked], files: SegmentFiles) -> bool {
     // Segments are checked in order, so only the newest checks can cover it.
-    let recent = checks.iter().rev().take(16).flatten();
+    let recent = checks.iter().rev().take(16).filter_map(|(_, check)| check.as_ref().ok());
     let mut heads = recent.filter_map(|check| check.examined.pack.as_ref());
     heads.any(|head| (head.base..head.end).contains(&files.base))
 }

@@ -8,7 +8,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::all_segments::check_all;
+use super::all_segments::check_locked;
 use super::finding::{Finding, FindingKind};
 use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
@@ -213,7 +213,7 @@ struct Checked {
 /// Checks every record. Opening reads only the end of a clean segment, but a repair has to know all
 /// damage.
 fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, LogError> {
-    let checks = check_all(dir, false, &|_| {})?;
+    let checks = check_locked(dir)?;
     let highest = checks.iter().filter_map(|check| check.highest_numbered);
     let highest = highest.max_by_key(|record| record.number);
     let mut unrepairable = findings_between_segments(dir, &checks);

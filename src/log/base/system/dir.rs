@@ -11,7 +11,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::fs::{Access, DirLock, FileSystem, LockKind, StorageFile, copy, write_full};
+use super::fs::{Access, DirLock, FileId, FileSystem, LockKind, StorageFile, copy, write_full};
 use super::system_names::is_systems;
 use crate::log::base::types::{LogError, LogId, Offset};
 
@@ -76,6 +76,9 @@ impl SegmentFiles {
         SegmentFiles { base, has_store: true, has_index: true, next_base: None }
     }
 }
+
+/// The result of [`LogDir::identify_segment`]. A file that is missing has `None`.
+pub(in crate::log) type SegmentIdentity = [Option<(Option<FileId>, u64)>; 2];
 
 /// The content of a log's directory.
 #[derive(Debug, Default)]
@@ -342,14 +345,28 @@ impl LogDir {
         sync_parent(&*self.fs, &self.path)
     }
 
-    /// Lists the directory for a reader. While there is a writer, segments without an index are
-    /// left out, except for the newest: the writer is removing them.
-    pub(in crate::log) fn list_for_reader(&self, has_writer: bool) -> Result<Listing, LogError> {
-        let mut listing = self.list()?;
-        let newest = listing.segments.last().map(|files| files.base);
-        let is_going = |files: &SegmentFiles| !files.has_index && Some(files.base) != newest;
-        listing.segments.retain(|files| !(has_writer && is_going(files)));
-        Ok(listing)
+    /// Lists the segments for a reader. A listing isn't atomic: of two files that a writer creates meanwhile, it may have
+    /// only the later one. So it is repeated until two agree.
+    pub(in crate::log) fn list_for_reader(&self) -> Result<Vec<SegmentFiles>, LogError> {
+        const MAX_REPEATS: u32 = 5;
+        let mut segments = self.list()?.segments;
+        for _ in 0..MAX_REPEATS {
+            if std::mem::replace(&mut segments, self.list()?.segments) == segments {
+                break;
+            }
+        }
+        Ok(segments)
+    }
+
+    /// Whether a listed segment is one that a writer is removing, or has removed since. Its index goes first.
+    pub(in crate::log) fn is_being_removed(&self, listed: SegmentFiles) -> Result<bool, LogError> {
+        let is_sealed = listed.next_base.is_some();
+        Ok(is_sealed && !listed.has_index && (self.has_writer()? || self.was_removed(listed)?))
+    }
+
+    /// The identities and lengths of a segment's store and index. A writer that seals or packs it changes them.
+    pub(in crate::log) fn identify_segment(&self, base: Offset) -> SegmentIdentity {
+        [self.store_path(base), self.index_path(base)].map(|path| self.fs.identify(&path).ok())
     }
 
     /// Whether a file of a listed segment has been removed since.

@@ -52,7 +52,7 @@ impl LogReader {
         }
         // If the directory changes from here on, the next call finds it different from `state`.
         last.has_failed = true;
-        let recovery = self.examine_until_stable(&mut state.has_writer, &mut last.clean)?;
+        let recovery = self.examine_until_stable(&mut state, &mut last.clean)?;
         self.has_writer.store(state.has_writer, Ordering::Release);
         self.settle_end(next_before, state.newest_store == last.state.newest_store);
         last.tail = self.tail()?;
@@ -156,20 +156,29 @@ impl LogReader {
     }
 
     /// Examines the log, and repeats it if a writer came or went meanwhile. Damage is checked again
-    /// while there is a writer, which may have changed files while they were read. Sets
-    /// `has_writer` to whether there is one at the end.
+    /// while there is a writer, which may have changed files while they were read. `state` is the directory's before
+    /// the last examination, and says whether there is a writer at the end.
     fn examine_until_stable(
         &self,
-        has_writer: &mut bool,
+        state: &mut DirectoryState,
         clean: &mut Vec<CleanSegment>,
     ) -> Result<Recovery, LogError> {
-        let mut recovery = self.examine_and_publish(*has_writer, clean)?;
+        let mut recovery = self.examine_and_publish(state.has_writer, clean)?;
         for _ in 1..REFRESH_ATTEMPTS {
-            let had_writer = mem::replace(has_writer, self.dir.has_writer()?);
-            if *has_writer == had_writer && (recovery.damage.is_empty() || !had_writer) {
+            let is_settled = if state.has_writer {
+                state.has_writer = self.dir.has_writer()?;
+                state.has_writer && recovery.damage.is_empty()
+            } else if recovery.is_clean() {
+                state.has_writer = self.dir.has_writer()?;
+                !state.has_writer
+            } else {
+                // A writer may have come and gone meanwhile.
+                mem::replace(state, self.directory_state()?) == *state
+            };
+            if is_settled {
                 break;
             }
-            recovery = self.examine_and_publish(*has_writer, clean)?;
+            recovery = self.examine_and_publish(state.has_writer, clean)?;
         }
         Ok(recovery)
     }
