@@ -36,6 +36,10 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
     ErrorClass::of_code(code).into()
 }
 
+/// Explains an offset before the start of a log.
+pub(crate) const REMOVED: &str =
+    "retention or a truncation has removed that record, perhaps while this command ran";
+
 /// The hint for a request that an open transaction is in the way of.
 const END_TRANSACTION: &str = "`proglog transactions list` shows the open transactions; wait until they have ended, or \
                                end one with `proglog transactions abort ID`";
@@ -51,6 +55,9 @@ pub(crate) fn hint_by_code(
     match code {
         "offset_out_of_range" if next.is_some() && next == fields.get("lowest") => {
             Some("the log is empty".into())
+        }
+        "offset_out_of_range" if is_before_start(fields) => {
+            Some(format!("{REMOVED}; `proglog info` shows what the log holds"))
         }
         "offset_out_of_range" => Some("`proglog info` shows what the log holds".into()),
         "no_such_log" => named(
@@ -97,6 +104,11 @@ pub(crate) fn hint_by_code(
         }
         _ => None,
     }
+}
+
+fn is_before_start(fields: &Map<String, Value>) -> bool {
+    let number = |name| fields.get(name).and_then(Value::as_u64);
+    number("offset").zip(number("lowest")).is_some_and(|(offset, lowest)| offset < lowest)
 }
 
 /// The group, the log or the topic that a message is about. A server's rejection has that name nowhere else.

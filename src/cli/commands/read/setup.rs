@@ -10,6 +10,7 @@ use super::args::ReadArgs;
 use super::printer::Printer;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::log_failure::REMOVED;
 use crate::cli::reporting::progress;
 use crate::log::{LogError, Offset, RecordRef};
 use crate::text::format::RecordFormat;
@@ -97,6 +98,8 @@ pub(super) fn advise(error: &LogError) -> Failure {
         LogError::OutOfRange { lowest, next, .. } if lowest == next => {
             failure.hint("the log is empty; `--offset start --follow` waits for its next record")
         }
+        LogError::OutOfRange { offset, lowest, .. } if offset < lowest => failure
+            .hint(format!("{REMOVED}; `--offset start` begins at the oldest one that is left")),
         LogError::OutOfRange { .. } => {
             failure.hint("`--offset start` and `--offset -10` (the newest 10) work with any log")
         }
