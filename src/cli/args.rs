@@ -402,6 +402,8 @@ mod tests {
                 let is_of_restore = command.get_name() == "restore"
                     && (["from", "append-from", "as", "id", "skip-offsets"].contains(&long)
                         || long.starts_with("retain-"));
+                // A server's limits mustn't make a script's `append` remove records.
+                let is_for_rotation = command.get_name() == "append" && long.starts_with("retain-");
                 // A new user mustn't get the password with which the caller logs in.
                 let is_new_password = long == "password-file"
                     && command.get_name() == "add"
@@ -420,6 +422,7 @@ mod tests {
                     || is_of_one_run
                     || is_reset
                     || is_of_restore
+                    || is_for_rotation
                     || long == "sort"
                     || is_new_password
                     || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)

@@ -274,7 +274,7 @@ impl Log {
     }
 
     /// Why appends are rejected until the log is opened again, if they are. See [`Log::resume`].
-    pub(in crate::log) fn permanent_rejection(&self) -> Option<LogError> {
+    pub(crate) fn permanent_rejection(&self) -> Option<LogError> {
         self.group_commit.writer().permanent_rejection()
     }
 

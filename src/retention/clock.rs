@@ -76,7 +76,7 @@ fn report(anomaly: Option<ClockAnomaly>) {
     match anomaly {
         Some(ClockAnomaly::Ahead) => tracing::warn!(
             "the clock jumped ahead, or the machine slept: retention by age ignores the jump; \
-             restart the server if the clock is right"
+             restart proglog if the clock is right"
         ),
         Some(ClockAnomaly::Behind) => tracing::warn!(
             "the newest record has a time in the future: nothing is removed by age until the clock gets there"

@@ -11,6 +11,7 @@
 mod clock;
 pub(crate) mod enforcer;
 pub(crate) mod legacy;
+pub(crate) mod rotation;
 pub(crate) mod size;
 
 use std::time::Duration;

@@ -8,10 +8,14 @@ mod decoding;
 mod directory;
 mod environment;
 mod inputs;
+mod log_notes;
+mod long_lines;
 mod parallel;
 mod pipeline;
 mod placement;
 mod record_fault;
+mod rotating_sink;
+mod rotation_args;
 #[cfg(feature = "program")]
 mod schema_check;
 #[cfg(feature = "program")]

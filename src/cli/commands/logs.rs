@@ -100,6 +100,11 @@ fn set(
     } else {
         report::print(&logs, context, out)?;
         forecast.note(context);
+        let has_limits =
+            logs.iter().any(|it| !it.settings.compact && it.settings.retention_limits().is_some());
+        if has_limits && !forecast.is_empty() && target.root().is_some() {
+            context.note("the limits apply while a server runs on this directory, or an `append` with --rotate");
+        }
     }
     if is_topic {
         context.note(&format!("this has changed all partitions of topic {name}"));

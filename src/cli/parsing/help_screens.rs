@@ -30,10 +30,13 @@ const APPEND: Screen = Screen {
         ("expect-offset", "Append only if the first record gets this offset"),
         ("fsync", "always, interval:1s or never"),
         ("print-offsets", "Print each record's offset once it is stored"),
+        ("retain-bytes", "Remove the oldest records beyond this size"),
+        ("compress", "Compress what --retain-bytes keeps"),
     ],
     end: "
 Examples:
   echo hello | proglog append
+  ./service | proglog append --retain-bytes 1GiB --compress
   echo ann:tea | proglog append --topic orders --key-separator :
 
 `proglog append --help` shows all options, also those for TLS and logins.",

@@ -54,10 +54,19 @@ impl Context {
 
     /// Prints a note on standard error, unless `--quiet` is given.
     pub(crate) fn note(&self, text: &str) {
+        self.print_line("note", text);
+    }
+
+    /// Like [`Context::note`], for something that may harm the user.
+    pub(crate) fn warn(&self, text: &str) {
+        self.print_line("warning", text);
+    }
+
+    fn print_line(&self, kind: &str, text: &str) {
         if !self.quiet {
             let text = without_passwords(&self.complete(text));
             // If standard error is closed, there is no way to report that.
-            let _ = stderr().write_all(format!("note: {}\n", printable(&text)).as_bytes());
+            let _ = stderr().write_all(format!("{kind}: {}\n", printable(&text)).as_bytes());
         }
     }
 

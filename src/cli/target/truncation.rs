@@ -263,7 +263,7 @@ impl Truncation {
             format!("{dir} is in use by another writer, and only that can remove segments");
         let hint = format!(
             "if that is a server, ask it: `proglog truncate --before {} --server HOST:PORT`; if it is another \
-             command, wait until it ends",
+             command, wait until it ends. A service's `append` removes old records by itself if it has --rotate",
             self.before
         );
         Failure { message, ..Failure::from(&error) }.hint(hint)

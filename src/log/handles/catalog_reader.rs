@@ -86,6 +86,11 @@ impl CatalogReader {
         self.file.load()
     }
 
+    /// Whether the directory is that of a named log, which makes it look like a default log without a catalog.
+    pub(crate) fn is_of_named_log(&self) -> bool {
+        self.file.folder.root.as_named().is_some()
+    }
+
     /// The directory with the segments of a log.
     #[must_use]
     pub fn path_of(&self, log: &LogEntry) -> PathBuf {

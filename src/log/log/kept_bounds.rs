@@ -1,4 +1,5 @@
-//! Keeps the file with a log's [`Bounds`]: a server begins that, and every later writer continues it.
+//! Keeps the file with a log's [`Bounds`]: a server or `append --rotate` begins that, and every later writer continues
+//! it.
 //!
 //! A log that has lost its end is damaged. One that has lost its start works as before, because people remove old
 //! segments by hand. That loss is reported until the log is truncated up to its oldest segment or further.

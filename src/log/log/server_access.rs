@@ -1,4 +1,4 @@
-//! The log's methods that only a server needs.
+//! The log's methods that only a server and `append --rotate` need.
 
 use std::sync::Arc;
 

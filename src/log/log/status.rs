@@ -26,6 +26,17 @@ impl Log {
         self.view.infos()
     }
 
+    /// The base offset of the active segment.
+    pub(crate) fn active_base(&self) -> Offset {
+        self.view.segments().last().map_or(Offset(0), |active| active.base)
+    }
+
+    /// The free space on the log's disk; `u64::MAX` if that is unknown.
+    pub(crate) fn available_bytes(&self) -> u64 {
+        let files = self.view.segments().last().and_then(|active| active.files().ok());
+        files.and_then(|files| files.store.available_bytes()).unwrap_or(u64::MAX)
+    }
+
     /// The size of all frames and index entries.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {

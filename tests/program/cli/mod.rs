@@ -5,6 +5,7 @@
 //!
 //! - `streams` and `nonblocking_streams`: inputs and outputs that are slow, end early, never end, or don't block
 //! - `signals`: an append that is stopped keeps each line that it has read
+//! - `rotation`: a service's pipe with limits, long lines, a full disk and signals
 //! - `damage`: logs that a crash or a bad disk has left
 //! - `wrong_log`: every command on a directory whose topic is damaged, and its hints
 //! - `directories`: those without a log, links to nowhere, and logs that were replaced
@@ -78,6 +79,7 @@ mod pack_kills;
 mod partitions;
 mod ranges;
 mod retries;
+mod rotation;
 mod server;
 mod signals;
 mod streams;

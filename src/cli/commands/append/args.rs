@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
+use super::rotation_args::RotationArgs;
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::typed_flags::TypedFlags;
@@ -25,18 +26,25 @@ Examples:
   proglog read --format json | proglog --dir copy append --format json
   echo order-7:tea | proglog append --topic orders -K :
   echo order-7: | proglog append --topic orders -K : -Z      deletes the key
-  tail -f app.log | proglog append --fsync interval:1s
+  ./service | proglog append --retain-bytes 1GiB --compress
   tail -f app.log | proglog append --server localhost:8400
 
 A line ends with its delimiter alone: a carriage return before it belongs to the record. The last line
 needs no delimiter. With --format json, blank lines are skipped. If a record is invalid, the ones before
 it are appended, and the message names its line.
 
+With --rotate, a line that is too long becomes several records, and a full disk makes the command wait.
+After a signal it stores its input for up to 5s more, and exits with 0 if that has ended. It waits at
+least 10s for another writer. A named log keeps to its own stored limits.
+
 With --topic, a record goes to the partition of --partition, or else to the `partition` of its JSON, or
 else to that of its key. Records without a key go to another partition with each batch. Each partition
 keeps the order of the input. A batch isn't atomic across partitions, so an error says what each one has
 stored. With --output json, it has the fields `partitions`, `stored_partitions`, `unknown_partitions`,
 `line` and `last_line`.";
+
+const MAX_RECORD_BYTES_HELP: &str =
+    "Reject records larger than this, counting key and headers; --rotate splits such lines instead";
 
 /// The value of `--timestamp`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -50,6 +58,7 @@ pub(super) enum TimestampSource {
 /// Append records: each line of the files, or of standard input
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
+#[command(mut_arg("max_record_bytes", |flag| flag.help(MAX_RECORD_BYTES_HELP)))]
 pub(crate) struct AppendArgs {
     /// Files to read; `-` or none is standard input
     #[arg(value_name = "FILE")]
@@ -118,9 +127,6 @@ pub(crate) struct AppendArgs {
     pub(super) first_offset: Option<u64>,
 
     #[command(flatten)]
-    pub(crate) server: ServerArgs,
-
-    #[command(flatten)]
     pub(super) log: LogArgs,
 
     /// Maximum number of records in one write to a log or a partition
@@ -142,6 +148,13 @@ pub(crate) struct AppendArgs {
     #[arg(long)]
     pub(super) print_offsets: bool,
 
+    // A heading in the help holds for all arguments after it, so these two groups come last.
+    #[command(flatten)]
+    pub(super) rotation: RotationArgs,
+
+    #[command(flatten, next_help_heading = "Appending to a server")]
+    pub(crate) server: ServerArgs,
+
     /// Flags about the records that the environment sets, to be named in a note.
     #[arg(skip)]
     pub(super) from_environment: Vec<&'static str>,
@@ -153,6 +166,7 @@ pub(crate) struct AppendArgs {
 impl AppendArgs {
     /// Rejects flags that don't go together. clap can't, since some of them may come from the environment.
     pub(super) fn check(&self, log: &LogName) -> Result<(), Failure> {
+        self.check_rotation(log)?;
         let has_lines = self.format == InputFormat::Line;
         if self.delimiter.is_some() && !has_lines {
             let message = "--delimiter is for --format line: the other formats have their own";
@@ -192,6 +206,27 @@ impl AppendArgs {
             }
             _ => Ok(()),
         }
+    }
+
+    fn check_rotation(&self, log: &LogName) -> Result<(), Failure> {
+        let (what, hint) = if !self.rotation.is_on() {
+            return self.rotation.check(log);
+        } else if self.server.server.is_some() {
+            (
+                "a directory: a server applies its own limits",
+                "leave it out, or name a directory with --dir in place of --server (also PROGLOG_SERVER)",
+            )
+        } else if self.topic.is_some() {
+            ("one log, not for a topic", "name a log with --log in place of --topic")
+        } else if self.format != InputFormat::Line {
+            (
+                "--format line: other records can't be split, and may bring times that expire at once",
+                "leave out --format (also PROGLOG_FORMAT); a line of JSON is then stored as it is",
+            )
+        } else {
+            return self.rotation.check(log);
+        };
+        Err(Failure::usage(format!("{} is for {what}", self.rotation.flag())).hint(hint))
     }
 }
 

@@ -32,6 +32,8 @@ pub(crate) enum Event {
     Starts(Input),
     /// One or more whole pieces, such as lines.
     Block(Bytes),
+    /// A part of a line that is too long for a record. The next part or block continues that line.
+    Part(Bytes),
     /// Reading the input failed.
     Broken(PieceError),
     /// No more input will come.
@@ -140,6 +142,8 @@ pub(crate) struct InputReader {
     pub(crate) delimiter: Delimiter,
     /// The maximum length of a piece. A longer one can't fit into a record.
     pub(crate) limit: usize,
+    /// Whether a longer piece is sent in parts. Otherwise it ends the input.
+    pub(crate) splits_pieces: bool,
     pub(crate) events: SyncSender<Event>,
     /// Set when nothing more is to be read. Blocks that were read before are still sent.
     pub(crate) stopping: Arc<AtomicBool>,
@@ -180,6 +184,11 @@ impl InputReader {
                     }
                 }
                 Ok(None) => return true,
+                Err(PieceError::TooLong { .. }) if self.splits_pieces => {
+                    if !self.send(Event::Part(blocks.take_part())) {
+                        return false;
+                    }
+                }
                 Err(error) => {
                     self.send(Event::Broken(error));
                     return false;
@@ -198,12 +207,21 @@ mod tests {
     fn events(files: &[PathBuf], delimiter: Delimiter) -> Vec<String> {
         let (events, receiver) = channel();
         let inputs = Input::all(files);
-        InputReader { inputs, delimiter, limit: 1000, events, stopping: Arc::default() }.start();
+        InputReader {
+            inputs,
+            delimiter,
+            limit: 1000,
+            splits_pieces: false,
+            events,
+            stopping: Arc::default(),
+        }
+        .start();
         let mut seen = Vec::new();
         while let Ok(event) = receiver.recv() {
             match event {
                 Event::Starts(input) => seen.push(format!("starts {}", input.name())),
                 Event::Block(block) => seen.push(format!("block {}", block.len())),
+                Event::Part(part) => seen.push(format!("part {}", part.len())),
                 Event::Broken(error) => seen.push(format!("broken {error}")),
                 Event::Signal(signal) => seen.push(format!("signal {signal}")),
                 Event::End => seen.push("end".into()),

@@ -5,6 +5,7 @@ use std::io::Write;
 
 use super::args::AppendArgs;
 use super::inputs::Input;
+use super::log_notes::LogNotes;
 use super::pipeline::{AppendOutcome, Target, append_all};
 use super::placement::Placement;
 use super::schema_check::SchemaCheck;
@@ -51,6 +52,7 @@ pub(super) fn append(
     };
 
     let newest_us = status.as_ref().and_then(|status| status.log.ends.last_timestamp_us);
+    LogNotes::new(context, false).check_time(newest_us);
     let mut target = Target {
         sink: &ServerLog { server: &server, name: &name, newest_us },
         placement: None,
@@ -60,6 +62,7 @@ pub(super) fn append(
             .map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.log.max_record_bytes),
         max_batch_bytes: MAX_BATCH_BYTES,
         raise_limit: if status.is_some() { RAISE_LIMIT } else { ASSUMED_LIMIT },
+        signal_flag: None,
     };
     if let Some(topic) = &topic {
         let requires_keys = topic.producer.borrow().partition(0).1.settings.compact;

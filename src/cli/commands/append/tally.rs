@@ -132,9 +132,9 @@ impl Tally {
             }
         };
         Some(format!(
-            "{older}, since times never go back in a log. From version 0.1.8 on, a record with room for it keeps its \
-             own time as created_ms, but retention and @TIME ignore that; to avoid this, sort the records by time \
-             and append them to a log of their own"
+            "{older}, since times never go back in a log. A record with room for it keeps its own time as \
+             created_ms, but retention and @TIME ignore that; to avoid this, sort the records by time and append \
+             them to a log of their own"
         ))
     }
 

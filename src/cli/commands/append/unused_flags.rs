@@ -15,6 +15,9 @@ pub(super) fn note(args: &AppendArgs, context: &Context) {
     } else if matches!(args.partition, Some(PartitionChoice::Number(_))) {
         note("--partitioner", "if --partition names a partition");
     }
+    if !args.rotation.is_on() {
+        note("--hold-bytes", "without --rotate");
+    }
     if args.timestamp == TimestampSource::Input && args.format != InputFormat::Json {
         note("--timestamp", "without --format json, since no other input has times");
     }

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use super::args::AppendArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::log::LogError;
@@ -10,19 +11,25 @@ use crate::log::LogError;
 /// The wait without `--retry-for`. Short appends from scripts may come at the same time.
 const MIN_WAIT: Duration = Duration::from_secs(2);
 
+/// The same with `--rotate`. When a service restarts, its previous pipe may still be storing the last lines.
+const ROTATING_WAIT: Duration = Duration::from_secs(10);
+
 const MANY_WRITERS: &str = "a server takes records from many at once: `proglog serve` and `proglog append --server HOST:PORT`";
 
 /// How long one command waits each time that it opens a log, or the set of them.
 pub(super) struct WriterWait<'a> {
     context: &'a Context,
     retry_for: Option<Duration>,
+    min_wait: Duration,
     /// Whether a wait was so long that the user has got a note.
     has_waited_long: AtomicBool,
 }
 
 impl<'a> WriterWait<'a> {
-    pub(super) const fn new(retry_for: Option<Duration>, context: &'a Context) -> Self {
-        WriterWait { context, retry_for, has_waited_long: AtomicBool::new(false) }
+    pub(super) const fn new(args: &AppendArgs, context: &'a Context) -> Self {
+        let retry_for = args.server.retry_for;
+        let min_wait = if args.rotation.is_on() { ROTATING_WAIT } else { MIN_WAIT };
+        WriterWait { context, retry_for, min_wait, has_waited_long: AtomicBool::new(false) }
     }
 
     /// Calls `open` until no other writer is in its way, or the time is up.
@@ -35,7 +42,7 @@ impl<'a> WriterWait<'a> {
                 opened => return Ok(opened?),
             };
             let waited = start.elapsed();
-            if waited < MIN_WAIT {
+            if waited < self.min_wait {
                 continue;
             }
             if waited >= self.retry_for.unwrap_or_default() {

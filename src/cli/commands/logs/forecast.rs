@@ -98,6 +98,10 @@ impl Forecast {
         Ok(Forecast(removals))
     }
 
+    pub(super) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Prints the forecast after the change has been made, for people.
     pub(in crate::cli::commands) fn note(&self, context: &Context) {
         self.0.iter().for_each(|removal| context.note(&removal.sentence("will")));

@@ -1,0 +1,210 @@
+//! `append --rotate`: a thread keeps the log within its limits, and a full disk makes the pipe wait.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::thread;
+
+use super::sink::{Part, Sink, Stored};
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
+use crate::log::{CatalogReader, Log, Offset, TimeRules};
+use crate::retention::enforcer::TICK;
+use crate::retention::rotation::{Appender, Rotation, RotationConfig};
+
+/// What the appender and the rounds know of each other.
+struct Shared<'a> {
+    context: &'a Context,
+    has_signal: Arc<AtomicBool>,
+    lacks_space: AtomicBool,
+}
+
+impl Appender for Shared<'_> {
+    fn is_stopping(&self) -> bool {
+        self.has_signal.load(Ordering::SeqCst)
+    }
+
+    fn lacks_space(&self) -> bool {
+        self.lacks_space.load(Ordering::SeqCst)
+    }
+
+    fn warn(&self, text: &str) {
+        self.context.warn(text);
+    }
+}
+
+/// A sink for one log, beside which the rounds of a [`Rotation`] run.
+pub(super) struct RotatingSink<'a> {
+    sink: &'a dyn Sink,
+    log: &'a Log,
+    shared: &'a Shared<'a>,
+    /// Starts a round. The channel has no buffer, so sending waits until the previous round has ended.
+    rounds: SyncSender<()>,
+    /// The base offset of the active segment after the last batch.
+    active: Cell<Offset>,
+}
+
+impl RotatingSink<'_> {
+    /// Calls `append` with a sink that passes its batches on to `sink`, which writes to `log`. Returns after a last
+    /// round.
+    pub(super) fn run<T>(
+        sink: &dyn Sink,
+        log: &Log,
+        config: RotationConfig,
+        context: &Context,
+        append: impl FnOnce(&RotatingSink<'_>) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        log.keep_bounds();
+        let reader = CatalogReader::open(&context.root)?;
+        let shared =
+            &Shared { context, has_signal: Arc::default(), lacks_space: AtomicBool::new(false) };
+        let (rounds, requests) = sync_channel(0);
+        let work = move || {
+            let name = context.log.clone();
+            run_rounds(Rotation::new(log, name, reader, config, shared), &requests);
+        };
+
+        thread::scope(|scope| {
+            let started =
+                thread::Builder::new().name("proglog-rotate".into()).spawn_scoped(scope, work);
+            started.map_err(|error| Failure::io("start a thread for", log.path(), &error))?;
+            let active = Cell::new(log.active_base());
+            append(&RotatingSink { sink, log, shared, rounds, active })
+        })
+    }
+
+    /// The flag that has to be set when a signal comes.
+    pub(super) fn signal_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.shared.has_signal)
+    }
+
+    /// Appends a part, and repeats that for as long as the disk is full and no signal comes.
+    fn append_part(&self, part: Part<'_>, expected: Option<Offset>) -> Result<Stored, Failure> {
+        let stored = loop {
+            match self.sink.append(&[part], expected).swap_remove(0) {
+                Err(failure) if self.only_lacks_space(&failure) => self.wait_for_space(failure)?,
+                stored => break stored?,
+            }
+        };
+        if self.shared.lacks_space.swap(false, Ordering::SeqCst) {
+            self.shared.context.note("the disk has space again, and no line was lost");
+        }
+
+        // Without this wait, a flood would outrun the limit.
+        let active = self.log.active_base();
+        if self.active.replace(active) != active {
+            let _ = self.rounds.send(());
+        }
+        Ok(stored)
+    }
+
+    /// Whether free space is all that the log needs. A sync that has failed for lack of it may have lost records.
+    fn only_lacks_space(&self, failure: &Failure) -> bool {
+        // A round that can't start a segment leaves the log rejecting appends, too.
+        matches!(&*failure.code, "disk_full" | "failed") && self.log.permanent_rejection().is_none()
+    }
+
+    /// Returns once the batch is worth repeating, or fails with `failure` after a signal.
+    fn wait_for_space(&self, failure: Failure) -> Result<(), Failure> {
+        if !self.shared.lacks_space.swap(true, Ordering::SeqCst) {
+            self.shared.warn(&format!(
+                "{}; waiting for free space. The service blocks meanwhile, once the pipe is full",
+                failure.message
+            ));
+        }
+        loop {
+            thread::sleep(TICK);
+            match self.log.resume() {
+                Err(error) if !error.is_full_disk() || self.log.permanent_rejection().is_some() => {
+                    return Err(error.into());
+                }
+                _ if self.shared.is_stopping() => return Err(failure),
+                Err(_) => {}
+                Ok(()) => return Ok(()),
+            }
+        }
+    }
+}
+
+impl Sink for RotatingSink<'_> {
+    fn append(&self, parts: &[Part<'_>], expected: Option<Offset>) -> Vec<Result<Stored, Failure>> {
+        parts.iter().map(|part| self.append_part(*part, expected)).collect()
+    }
+
+    fn newest_time(&self, partition: u32) -> Option<u64> {
+        self.sink.newest_time(partition)
+    }
+
+    fn time_rules(&self) -> TimeRules {
+        self.sink.time_rules()
+    }
+}
+
+/// Runs a round at the start, each second, at each request, and once more when the appender has ended.
+fn run_rounds(mut rotation: Rotation<'_>, requests: &Receiver<()>) {
+    rotation.run_round();
+    loop {
+        let request = requests.recv_timeout(TICK);
+        rotation.run_round();
+        if request == Err(RecvTimeoutError::Disconnected) {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use rustix::io::Errno;
+
+    use super::*;
+    use crate::log::base::simulated::disk_call::Call;
+    use crate::log::base::simulated::memory_disk::MemoryDisk;
+    use crate::log::{Append, LogConfig};
+    use crate::records::NewRecord;
+    use crate::retention::Retention;
+
+    struct Direct<'a>(&'a Log);
+
+    impl Sink for Direct<'_> {
+        fn append(&self, parts: &[Part<'_>], _: Option<Offset>) -> Vec<Result<Stored, Failure>> {
+            let records = Vec::from_iter(parts[0].1.iter().map(NewRecord::borrowed));
+            vec![self.0.append(&Append::new(&records)).map(|it| (it, 0)).map_err(Failure::from)]
+        }
+
+        fn newest_time(&self, _: u32) -> Option<u64> {
+            None
+        }
+    }
+
+    /// Appends one record, while the disk is full for the first call of this kind.
+    fn append_despite(failing: Call) -> anyhow::Result<Offset> {
+        let disk = MemoryDisk::new(true);
+        let log = Log::open_on(Arc::new(disk.clone()), Path::new("/log"), LogConfig::default())?;
+        let has_failed = AtomicBool::new(false);
+        disk.intercept(move |call, path| {
+            let fails = call == failing
+                && path.ends_with("0.store")
+                && !has_failed.swap(true, Ordering::SeqCst);
+            if fails { Err(Errno::NOSPC.into()) } else { Ok(()) }
+        });
+
+        let root = tempfile::tempdir()?;
+        let context = Context { root: root.path().into(), quiet: true, ..Context::default() };
+        let limits = Retention::default();
+        let config = RotationConfig { limits, compresses: false, hold_bytes: 0, segment_bytes: 0 };
+        RotatingSink::run(&Direct(&log), &log, config, &context, |sink| {
+            sink.append_part((0, &[NewRecord::new("line")]), None)?;
+            Ok(log.next_offset())
+        })
+    }
+
+    #[test]
+    fn a_write_is_repeated_after_a_full_disk_but_a_sync_is_not() {
+        assert_eq!(append_despite(Call::Write).unwrap(), Offset(1));
+        let error = append_despite(Call::Sync).unwrap_err().to_string();
+        assert!(error.contains("sync"), "{error}");
+    }
+}
