@@ -196,7 +196,7 @@ fn a_state_is_too_early_if_the_topic_was_restored_and_deleted_again() {
     assert_fails(undo(&server, &format!("t --replace --at {first}")), exit::PRECONDITION, &later);
     undo(&server, &format!("t --replace --at {first} --accept-loss --dry-run")).success();
     undo(&server, &format!("t --replace --at {second}")).success();
-    assert_eq!(read(&server), lines(0..10) + &lines(0..20));
+    assert_eq!(read(&server), lines(0..10) + lines(0..20).as_str());
 }
 
 #[test]
