@@ -76,6 +76,16 @@ pub(crate) enum BackupError {
     )]
     MissedDeletes { log: LogName, offsets: Range<Offset>, backup: PathBuf },
 
+    #[error("the backup of {log} {}", lack.describe(offsets))]
+    LacksRecords { log: LogName, offsets: Range<Offset>, lack: Lack, backup: PathBuf },
+
+    /// The source reports a lost start, and now begins at `source_start`.
+    #[error(
+        "the source has lost {} of {log}, and this backup lacks them, too. It has got all later records",
+        offset_range(offsets)
+    )]
+    SourceLacksRecords { log: LogName, offsets: Range<Offset>, source_start: Offset },
+
     /// The log is compacted, and the source still has the records that the repair has discarded.
     #[error(
         "a repair has discarded the newest records of the backup of {log}, so the backup may lack keys, or still have \
@@ -157,6 +167,48 @@ pub(crate) enum BackupError {
     InManyPartitions { n_others: u64, cause: Box<BackupError> },
 }
 
+/// Why a copy lacks records that it should have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lack {
+    /// The copy was begun or pruned at a later start than the source has now.
+    BegunLater,
+    /// The copy has lost its first segments, and the source still has records of them.
+    StartInSource,
+    /// The copy has lost a segment between two others, and the source still has records from before the end of that.
+    MiddleInSource,
+    /// The copy has lost its first segments, and the source lacks those records, too.
+    Start,
+    /// The copy has lost a segment between two others, and the source lacks those records, too.
+    Middle,
+    /// The copy has lost its last segments, and the source ends earlier than they did.
+    End,
+}
+
+impl Lack {
+    fn describe(self, offsets: &Range<Offset>) -> String {
+        let range = offset_range(offsets);
+        let end = offsets.end;
+        let copied = "New records are still copied";
+        match self {
+            Lack::BegunLater => format!(
+                "lacks {range}, which the source has. The copy was begun or pruned at a later start, so the source \
+                 has probably been restored since. {copied}"
+            ),
+            Lack::StartInSource => {
+                format!(
+                    "has lost its oldest segments, so it lacks {range}, which the source has. {copied}"
+                )
+            }
+            Lack::Start => format!("has lost {range}, which the source no longer has. {copied}"),
+            Lack::MiddleInSource => format!("has lost a segment before offset {end}. {copied}"),
+            Lack::Middle => format!(
+                "has lost a segment before offset {end}, whose records the source no longer has. {copied}"
+            ),
+            Lack::End => format!("has lost {range}, and the source doesn't have all of them"),
+        }
+    }
+}
+
 /// The failure of a call to a directory or a server. The engine reads its class and its code, and passes it on.
 #[derive(Debug, Error)]
 #[error("{message}")]
@@ -202,6 +254,8 @@ impl BackupError {
             | BackupError::PassedCursor { .. }
             | BackupError::MissingKeys { .. }
             | BackupError::LeftUnfinished { .. } => (ErrorClass::Damaged, "incomplete_copy"),
+            BackupError::LacksRecords { .. } => (ErrorClass::Damaged, "backup_lacks_records"),
+            BackupError::SourceLacksRecords { .. } => (ErrorClass::Damaged, "source_lacks_records"),
             BackupError::NoCatalog { .. } => (ErrorClass::Precondition, "upgrade_needed"),
             BackupError::MissingFiles { .. } => (ErrorClass::Damaged, "corrupt"),
             BackupError::InLog { cause, .. }
@@ -230,6 +284,8 @@ impl BackupError {
             | BackupError::Gap { log, .. }
             | BackupError::MissedDeletes { log, .. }
             | BackupError::LostEnd { log, .. }
+            | BackupError::LacksRecords { log, .. }
+            | BackupError::SourceLacksRecords { log, .. }
             | BackupError::Unlisted { log }
             | BackupError::Overtaken { log }
             | BackupError::Outpaced { log }

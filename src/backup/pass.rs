@@ -13,6 +13,7 @@ mod cut;
 mod deletion;
 mod gaps;
 mod history;
+mod losses;
 mod missing_files;
 mod notes;
 mod pruning;
@@ -25,7 +26,7 @@ use std::path::{Path, PathBuf};
 use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
-use super::session::{Options, RECREATED, Session, open_backup};
+use super::session::{Options, Session, open_backup};
 use super::source::{self, Bounds, Cut, Listing, Source};
 use crate::locks::Mutex;
 use crate::log::copies::backup::BackupDir;
@@ -34,6 +35,10 @@ use crate::text::error_class::ErrorClass;
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
 const MAX_ATTEMPTS: usize = 20;
+
+/// Why a copy is set aside. Nothing tells the two causes apart, since each gives the log a new id.
+const REPLACED: &str =
+    "was replaced in the source, by `topics restore` or by a new topic of that name";
 
 /// The passes of one run, from a directory or a server.
 pub(crate) struct BackupPass<'a> {
@@ -45,8 +50,17 @@ pub(crate) struct BackupPass<'a> {
     stop: &'a Stop,
     /// The logs whose copies the present pass has created. While one is empty, it may begin later without a gap.
     created: Mutex<BTreeSet<LogId>>,
-    /// The logs of whose loss in the source this run has warned.
-    warned: Mutex<BTreeSet<LogId>>,
+    /// The warnings that this run has given.
+    warned: Mutex<BTreeSet<(LogId, Warning)>>,
+}
+
+/// The warnings that a run gives only once for each log.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Warning {
+    LossInSource,
+    LateStart,
+    LostEnd,
+    Kept,
 }
 
 /// A log whose new records are copied and synced, as far as that has succeeded.
@@ -63,6 +77,10 @@ pub(crate) struct Finished {
     has_passed_cursor: bool,
     /// Whether the copy has got all of the source's records.
     is_complete: bool,
+    /// The failure to report if the copy has got the new records, but lacks older ones.
+    lack: Option<BackupError>,
+    /// The copy's start, if that is where its source let it begin.
+    begun_at: Option<Offset>,
 }
 
 impl Finished {
@@ -76,6 +94,8 @@ impl Finished {
             needs_packing: false,
             has_passed_cursor: false,
             is_complete: false,
+            lack: None,
+            begun_at: None,
         }
     }
 }
@@ -95,6 +115,12 @@ pub(crate) struct Checked {
     has_outcomes: bool,
     /// Whether the source has lost all segments of the log, and `--accept-loss` accepts that.
     is_lost: bool,
+    /// Whether the copy lacks nothing at its start or its end, and has saved its bounds.
+    is_sound: bool,
+    /// Whether the check allows the run to remove records from the copy.
+    may_prune: bool,
+    /// Whether there is also something to remove.
+    has_prunable: bool,
 }
 
 /// How far a copy could be compared with its source.
@@ -118,6 +144,9 @@ impl Checked {
             set_aside: None,
             has_outcomes: false,
             is_lost: false,
+            is_sound: false,
+            may_prune: true,
+            has_prunable: false,
         }
     }
 
@@ -128,6 +157,8 @@ impl Checked {
 
     fn is_current(&self) -> bool {
         self.has_outcomes
+            && self.is_sound
+            && !self.has_prunable
             && self.copied.as_ref().is_some_and(|copied| copied.end == self.bounds.offsets.end)
     }
 }
@@ -257,7 +288,8 @@ impl<'a> BackupPass<'a> {
         if let Some(baselines) = cut.as_ref().and_then(|cut| cut.baselines.as_ref()) {
             self.own(self.backup.add_baselines(baselines))?;
         }
-        let finished = self.copy_all(checked, is_first, outcome)?;
+        let mut finished = self.copy_all(checked, is_first, outcome)?;
+        self.note_beginnings(&finished)?;
 
         if let (None, Some(log)) = (&cut, finished.iter().find(|log| log.has_stopped)) {
             return Err(BackupError::NoCatalog { log: log.entry.name.clone() });
@@ -285,6 +317,7 @@ impl<'a> BackupPass<'a> {
 
         self.pack_decided(&finished, is_first, outcome)?;
         deletion::report_passed_cursors(&finished, outcome);
+        losses::report_lacking(&mut finished, outcome);
         self.ensure_id(outcome)?;
         self.clear_access(&catalog, outcome)?;
         self.session().finish_first_copy(&catalog, outcome)?;
@@ -345,18 +378,17 @@ impl<'a> BackupPass<'a> {
         }
 
         let deleted = self.check_source(catalog, &logs, outcome)?;
-        for log in checked.iter().filter(|log| self.has_prunable(log)) {
-            let mut copy = self.own(self.backup.open_log(&log.entry))?;
-            self.own(copy.prune(log.bounds.removed_to).and_then(|()| copy.finish()))?;
-        }
         let (replaced, deleted) = find_replaced(catalog, &logs, &checked, deleted);
         // Pruning comes first, since it may have to free a full disk.
-        let kept = self.note_kept_logs(catalog, &logs, !deleted.is_empty())?;
-        self.prune_logs(deleted, &kept, is_first, outcome)?;
+        let pruned_to = self.prune_records(&checked)?;
+        self.prune_logs(&deleted, is_first, outcome)?;
+        self.own(self.backup.note_beginnings(&pruned_to))?;
         self.set_aside(replaced, &mut checked, outcome)?;
 
         if !self.options.is_restore {
             self.own(self.backup.note_source_starts(&starts))?;
+            let new = checked.iter().filter(|log| log.copied.is_none()).map(|log| log.entry.id);
+            self.own(self.backup.forget_pruned(&new.collect()))?;
         }
         Ok(checked)
     }
@@ -407,7 +439,7 @@ impl<'a> BackupPass<'a> {
     }
 
     /// Fails if this may not be the source from which the backup was made. Otherwise returns the logs of the backup
-    /// that the source has deleted.
+    /// that the source lacks.
     fn check_source(
         &self,
         catalog: &Catalog,
@@ -453,9 +485,9 @@ impl<'a> BackupPass<'a> {
         Ok(lacking)
     }
 
-    fn has_prunable(&self, log: &Checked) -> bool {
-        let removed_to = log.bounds.removed_to;
-        self.options.prunes && log.copied.as_ref().is_some_and(|copied| copied.start < removed_to)
+    /// Whether this run has yet to give this warning about a log. The caller then gives it.
+    fn is_new_warning(&self, log: &LogEntry, warning: Warning) -> bool {
+        self.warned.lock().insert((log.id, warning))
     }
 
     /// Sets logs of the backup aside, those of each topic in one step.
@@ -467,7 +499,7 @@ impl<'a> BackupPass<'a> {
     ) -> Result<(), BackupError> {
         logs.sort_by_cached_key(|log| log.name.topic_name());
         for of_topic in logs.chunk_by(|one, next| one.name.topic() == next.name.topic()) {
-            self.session().set_aside(of_topic, RECREATED)?;
+            self.session().set_aside(of_topic, REPLACED)?;
         }
         let mut by_name =
             BTreeMap::from_iter(checked.iter_mut().map(|new| (new.entry.name.clone(), new)));

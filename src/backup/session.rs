@@ -16,7 +16,8 @@ use crate::text::error_class::ErrorClass;
 use crate::text::time::display_time;
 use crate::text::words::{named, quoted};
 
-/// The usual reason to set a copy aside.
+/// The usual reason to set the copy of one of Kafka's topics aside.
+#[cfg(feature = "program")]
 pub(super) const RECREATED: &str = "was deleted and created again";
 
 /// What a run copies, and what it may change in the backup.
@@ -63,6 +64,7 @@ pub(crate) fn open_backup(
     let mut backup = BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
         .map_err(|error| in_destination(error, path))?;
     backup.compresses = options.compresses;
+    backup.keeps_bounds = !options.is_restore;
     Ok(backup)
 }
 

@@ -30,6 +30,9 @@ pub(crate) trait Source: Sync {
     /// The id of the log that has this name now, or the error `no_such_log`.
     fn id_of(&self, name: &LogName) -> Result<LogId, BackupError>;
 
+    /// Those of these logs whose deletion by a user the source has written down.
+    fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, BackupError>;
+
     /// Reads the stable offsets and then the catalog, for the logs that the caller may consume, or those that `only`
     /// covers. `None` from a server that is too old for that, and so has no transactions.
     fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError>;
@@ -186,8 +189,8 @@ pub(super) fn listing(source: &dyn Source, only: Option<&LogName>) -> Result<Lis
     if listing.logs.is_empty() { Err(BackupError::NothingPermitted) } else { Ok(listing) }
 }
 
-/// Whether the source has certainly deleted the log. A log that the caller merely has no permission to see doesn't
-/// count as deleted.
+/// Whether the source certainly lacks the log, which it may have deleted or lost. A log that the caller merely has no
+/// permission to see doesn't count.
 pub(super) fn has_deleted(source: &dyn Source, log: &LogEntry) -> bool {
     if log.name.is_default() {
         return false;

@@ -1,6 +1,7 @@
 //! Tests a backup on a simulated disk, where the process is killed or the power fails before one file system call after
 //! the other. By default only a sample of the calls is tried; `PROGLOG_SAMPLE=1` tries them all.
 
+mod bounds;
 pub(super) mod caller;
 #[cfg(feature = "program")]
 mod kafka_copy;
@@ -65,10 +66,11 @@ fn with_options(
     let source = &Directory { reader: CatalogReader::open(dir).unwrap(), before_read: &|_| {} };
     let path = Path::new(BACKUP);
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
-    let backup = backup.map_err(|error| BackupError::Destination {
+    let mut backup = backup.map_err(|error| BackupError::Destination {
         error: Box::new(error),
         backup: path.to_owned(),
     })?;
+    backup.keeps_bounds = !options.is_restore;
     let mut outcome = Outcome::default();
     let stop = &Stop::when(|| false);
     let session = Session { backup: &backup, path, options, observer: &Silent, stop };

@@ -13,6 +13,9 @@ use crate::log::{
 };
 use crate::wire::{extended, v1};
 
+/// The most ids in one request, which has to stay below the smallest limit that a server may have.
+const MAX_ASKED_IDS: usize = 1000;
+
 /// One version of a server's catalog.
 pub(crate) struct CatalogVersion {
     pub(crate) logs: Vec<(LogEntry, Offset)>,
@@ -35,7 +38,7 @@ impl Client {
             let request = extended::GetCatalogRequest {
                 only,
                 with_transactional_ids: true,
-                with_summaries: false,
+                ..Default::default()
             };
             let response = connection.logs.get_catalog(request).await;
             let mut stream = response.map_err(Connection::explain)?.into_inner();
@@ -91,6 +94,31 @@ impl Client {
         };
         let logs: Vec<extended::LogSummary> = self.unbound().call_with_retries(call).await?;
         logs.into_iter().map(|log| self.summary(log)).collect()
+    }
+
+    /// Those of these logs whose deletion by a user the server has written down. A server before 0.1.9 names none.
+    pub(crate) async fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, ClientError> {
+        let mut deleted = Vec::new();
+        for ids in ids.chunks(MAX_ASKED_IDS) {
+            let call = |mut connection: Connection| async move {
+                let request = extended::GetCatalogRequest {
+                    // An older server sends its catalog instead, and this keeps that short.
+                    only: LogName::default().to_string(),
+                    deleted_among: ids.iter().map(LogId::to_string).collect(),
+                    ..Default::default()
+                };
+                let response = connection.logs.get_catalog(request).await;
+                let mut stream = response.map_err(Connection::explain)?.into_inner();
+                let mut found = Vec::new();
+                while let Some(part) = stream.message().await? {
+                    found.extend(part.deleted_log_ids.iter().filter_map(|id| LogId::parse(id)));
+                }
+                Ok(Response::new(found))
+            };
+            let found: Vec<LogId> = self.unbound().call_with_retries(call).await?;
+            deleted.extend(found);
+        }
+        Ok(deleted)
     }
 
     /// The files that the client's log has lost. A node names none, and neither does a server before version 0.1.8.

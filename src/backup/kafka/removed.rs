@@ -88,7 +88,7 @@ impl OldLogs<'_> {
                 continue;
             }
             for log in logs {
-                self.session.own(self.session.backup.delete(&log.name))?;
+                self.session.own(self.session.backup.prune_log(log))?;
                 outcome.logs.push(Copied { name: log.name.clone(), ..Copied::default() });
             }
         }

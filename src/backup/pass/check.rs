@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::{BackupPass, Checked, Compared};
+use super::{BackupPass, Checked, Compared, Warning};
 use crate::backup::error::BackupError;
 use crate::backup::{mismatch, source};
 use crate::log::copies::backup::LogCopy;
@@ -26,10 +26,9 @@ impl BackupPass<'_> {
                 checked => checked?,
             };
             // A copy that was set aside isn't in the backup's catalog, so the copy step has to add it like a new log.
-            return Ok(Checked { copied: None, ..checked });
+            return Ok(Checked { copied: None, has_prunable: false, ..checked });
         }
         let bounds = self.source.bounds_to_copy(log, Offset(0))?;
-        self.warn_of_lost_start(log, &bounds);
         Ok(Checked::new(entry, bounds))
     }
 
@@ -38,13 +37,16 @@ impl BackupPass<'_> {
         let copy = self.open_copy(log)?;
         let copied = copy.offsets();
         let (bounds, outcomes) = self.read_source(log, copied.end, copy.has_transactions())?;
-        self.warn_of_lost_start(log, &bounds);
+        if copied.start < bounds.offsets.start {
+            self.warn_of_lost_start(log, &bounds);
+        }
 
         let Range { start: lowest, end: next } = bounds.offsets;
         if next < copied.end {
             let beyond = next..copied.end;
             return Err(bounds.damage.unwrap_or_else(|| mismatch::shorter(&log.name, &beyond)));
         }
+        self.check_lost_end(log, &copy, &bounds)?;
         self.check_outcomes(log, &copy, &outcomes)?;
 
         if self.options.is_restore && lowest < copied.start {
@@ -64,7 +66,23 @@ impl BackupPass<'_> {
         let common = lowest.max(copied.start)..copied.end;
         let compared = self.compare(log, &copy, common, &outcomes)?;
         let has_outcomes = copy.has_outcomes_of(&log.numbers);
-        Ok(Checked { copied: Some(copied), compared, has_outcomes, ..Checked::new(entry, bounds) })
+
+        let lacks_start = copy.lost_start().is_some();
+        let is_sound = !lacks_start
+            && copied.start <= bounds.removed_to
+            && copy.lost_end().is_none()
+            && !copy.has_unsaved_bounds();
+        let may_prune = self.may_prune(&copy, &bounds);
+        let has_prunable = may_prune && (lacks_start || copied.start < bounds.removed_to);
+        Ok(Checked {
+            copied: Some(copied),
+            compared,
+            has_outcomes,
+            is_sound,
+            may_prune,
+            has_prunable,
+            ..Checked::new(entry, bounds)
+        })
     }
 
     /// Opens the copy of a log. A first copy has no segment after a crash in [`LogCopy::begin_at`], and begins again.
@@ -80,7 +98,7 @@ impl BackupPass<'_> {
     /// Says once for each log that the source has lost its oldest segments.
     fn warn_of_lost_start(&self, log: &LogEntry, bounds: &source::Bounds) {
         let lost = bounds.removed_to..bounds.offsets.start;
-        if !lost.is_empty() && self.warned.lock().insert(log.id) {
+        if !lost.is_empty() && self.is_new_warning(log, Warning::LossInSource) {
             self.observer.warn(&format!(
                 "log {0}: the source has lost {1}. The backup keeps what it has of them, until `proglog truncate \
                  --before {2} --log {0}` accepts the loss in the source",

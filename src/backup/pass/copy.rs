@@ -8,6 +8,7 @@ use super::{BackupPass, Checked, Compared, Finished};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::{Copied, Outcome};
+use crate::backup::source::Bounds;
 use crate::log::copies::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::text::time::now_us;
@@ -39,6 +40,14 @@ impl Race {
     }
 }
 
+/// A copy that has got its source's new records.
+struct CaughtUp {
+    /// The source's newest bounds, which are no older than the copy's start.
+    bounds: Bounds,
+    /// Whether the source has lost files with some of those records.
+    has_passed_files: bool,
+}
+
 impl BackupPass<'_> {
     /// Copies a log's new records, and syncs them. Returns `None` if its copy couldn't be opened or created.
     pub(crate) fn copy(
@@ -55,8 +64,8 @@ impl BackupPass<'_> {
         // the copy of a compacted log may lack its producer table.
         let is_packed =
             log.entry.settings.compact || self.own(self.backup.is_compressed(&log.entry))?;
-        let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
-        let Checked { entry, bounds, copied, compared, set_aside, .. } = log;
+        let is_current = log.is_current() && !(is_first && is_packed);
+        let Checked { entry, bounds, copied, compared, set_aside, may_prune, .. } = log;
         let had_records = copied.as_ref().is_some_and(|it| !it.is_empty());
         let is_uncompared = had_records && compared < Compared::ToEnd;
 
@@ -65,7 +74,10 @@ impl BackupPass<'_> {
         let mut finished = Finished::unchanged(&entry);
 
         let (offsets, result) = match &copied {
-            Some(copied) if is_current => (copied.clone(), Ok(())),
+            Some(copied) if is_current => {
+                finished.begun_at = Some(copied.start);
+                (copied.clone(), Ok(()))
+            }
             _ => {
                 let opened = self.open(&entry);
                 let Some(mut copy) = self.tolerate(&entry, opened, outcome)? else {
@@ -75,25 +87,28 @@ impl BackupPass<'_> {
                 let start = copy.offsets().end;
                 let compacted_to = copy.whole_at();
                 let end = bounds.offsets.end;
-                let mut result = self.catch_up(&entry, &mut copy, end, &mut report);
-                finished.has_stopped = result.is_ok() && copy.offsets().end < end;
-                if matches!(result, Err(BackupError::Outpaced { .. })) {
+                let caught_up = self.catch_up(&entry, &mut copy, end, &mut report);
+                finished.has_stopped = caught_up.is_ok() && copy.offsets().end < end;
+                if matches!(caught_up, Err(BackupError::Outpaced { .. })) {
                     copy.give_up();
                 } else if copy.whole_at() > compacted_to {
                     finished.compacted_to = copy.whole_at();
                 }
 
                 finished.entry.numbers = copy.numbers().clone();
-                result = result.and_then(|()| self.copy_producers(&entry, &mut copy));
-                if copy.has_transactions() {
-                    // Only compaction has to wait for the new catalog, which is written after all logs.
-                    let is_stopped = || self.stop.is_requested();
-                    result = result
-                        .and_then(|()| self.own(copy.pack(&entry, false, now_us(), &is_stopped)));
-                    finished.needs_packing = entry.settings.compact && result.is_ok();
-                } else {
-                    result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
+                if self.is_first_copy(&entry) {
+                    finished.begun_at = Some(copy.offsets().start);
                 }
+                let result = caught_up.and_then(|CaughtUp { bounds, has_passed_files }| {
+                    let prunes = may_prune && !has_passed_files && self.may_prune(&copy, &bounds);
+                    self.settle_start(&entry, &mut copy, &bounds, prunes, &mut finished)?;
+                    self.copy_producers(&entry, &mut copy)?;
+                    // Only compaction has to wait for the new catalog, which is written after all logs.
+                    let waits = copy.has_transactions();
+                    self.pack(&entry, &mut copy, prunes && !waits, is_first)?;
+                    finished.needs_packing = prunes && waits && entry.settings.compact;
+                    Ok(())
+                });
 
                 let offsets = self.own(copy.finish())?;
                 // If the copy of a compacted log ended too early, `finish` has removed its new packs again. Don't count
@@ -121,6 +136,28 @@ impl BackupPass<'_> {
         Ok(Some(finished))
     }
 
+    /// Prunes a copy that has caught up, and finds out what it lacks before its start.
+    fn settle_start(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        bounds: &Bounds,
+        prunes: bool,
+        finished: &mut Finished,
+    ) -> Result<(), BackupError> {
+        if prunes {
+            // Prune again. The pruning before the copy couldn't remove the segment that was then the newest, nor the
+            // tombstones that have just been written for a gap.
+            self.own(copy.prune(bounds.removed_to))?;
+        }
+        finished.lack = self.judge_start(log, copy, bounds)?;
+        let start = copy.offsets().start;
+        if start <= bounds.offsets.start && copy.lost_start().is_none() {
+            finished.begun_at = Some(start);
+        }
+        Ok(())
+    }
+
     /// Copies the producer table of a compacted log, which a server needs to recognize retries. Other logs don't need
     /// this, because their table can be rebuilt from their records.
     fn copy_producers(&self, log: &LogEntry, copy: &mut LogCopy) -> Result<(), BackupError> {
@@ -136,14 +173,15 @@ impl BackupPass<'_> {
     }
 
     /// Compresses and compacts a copy as its log's settings say. Compaction removes records from the backup, so it only
-    /// runs with `--prune`.
+    /// runs if the caller `prunes`.
     pub(super) fn pack(
         &self,
         log: &LogEntry,
         copy: &mut LogCopy,
+        prunes: bool,
         is_first: bool,
     ) -> Result<(), BackupError> {
-        let may_compact = self.options.prunes && (is_first || copy.is_dirty());
+        let may_compact = prunes && (is_first || copy.is_dirty());
         self.own(copy.pack(log, may_compact, now_us(), &|| self.stop.is_requested()))
     }
 
@@ -193,13 +231,16 @@ impl BackupPass<'_> {
         copy: &mut LogCopy,
         mut end: Offset,
         report: &mut Copied,
-    ) -> Result<(), BackupError> {
+    ) -> Result<CaughtUp, BackupError> {
         let (mut bounds, mut outcomes) = self.read_source(log, end, copy.has_transactions())?;
         let mut extended_at = None;
         let mut race = Race::default();
+        let mut has_passed_files = false;
+        self.admit_lost_end(log, copy, &bounds)?;
 
         loop {
             let next = self.admit_start(log, copy, &bounds)?;
+            self.inherit_lost_start(copy, &bounds)?;
             self.own(self.backup.skip_deleted(&log.name, copy, next))?;
             self.merge_outcomes(log, copy, &outcomes)?;
             self.mark_lost(log, copy, bounds.offsets.start)?;
@@ -210,6 +251,7 @@ impl BackupPass<'_> {
                 Err(failure) if failure.code() == "offset_out_of_range" => failure,
                 Err(failure) => {
                     report.n_lost += self.pass_missing_files(log, copy, limit, failure)?;
+                    has_passed_files = true;
                     continue;
                 }
                 Ok(()) if copy.whole_at() > copy.offsets().end => {
@@ -227,7 +269,7 @@ impl BackupPass<'_> {
                     }
                     continue;
                 }
-                Ok(()) => break,
+                Ok(()) => return Ok(CaughtUp { bounds, has_passed_files }),
             };
 
             (bounds, outcomes) = self.read_source(log, end, copy.has_transactions())?;
@@ -235,13 +277,6 @@ impl BackupPass<'_> {
                 return Err(failure);
             }
         }
-
-        if self.options.prunes {
-            // Prune again. The pruning before the copy couldn't remove the segment that was then the newest, nor the
-            // tombstones that have just been written for a gap.
-            self.own(copy.prune(bounds.removed_to))?;
-        }
-        Ok(())
     }
 
     /// Copies the frames up to `end`, or up to the first one of the transaction `next_number` or a later one. A second
@@ -305,7 +340,9 @@ impl BackupPass<'_> {
 
                 report.may_lack_deletes |=
                     frames.compacted_to > ONLY_GAPS && frames.records().any(|it| it.is_none());
-                report.n_copied += frames.n_records(first);
+                let n_lost = frames.n_lost();
+                report.n_lost += n_lost;
+                report.n_copied += frames.n_records(first).saturating_sub(n_lost);
                 self.observer.add_progress(frames.end().since(first));
                 Ok(())
             })

@@ -124,7 +124,7 @@ impl BackupPass<'_> {
     ) -> Result<(), BackupError> {
         for Finished { entry, .. } in logs.iter().filter(|log| log.needs_packing) {
             let packed = self.own(self.backup.open_log(entry)).and_then(|mut copy| {
-                let packed = self.pack(entry, &mut copy, is_first);
+                let packed = self.pack(entry, &mut copy, true, is_first);
                 self.own(copy.finish()).and(packed)
             });
             self.tolerate(entry, packed, outcome)?;

@@ -21,6 +21,7 @@ impl BackupPass<'_> {
     /// Whether the copy is new, and has no record yet. It then begins wherever the source does.
     pub(super) fn is_unbegun(&self, log: &LogEntry, copy: &LogCopy) -> bool {
         copy.offsets().is_empty()
+            && !copy.has_hole()
             && (self.created.lock().contains(&log.id) || self.is_first_copy(log))
     }
 
@@ -78,7 +79,10 @@ impl BackupPass<'_> {
         copy: &LogCopy,
         gap: Range<Offset>,
     ) -> Result<(), BackupError> {
-        if is_compacted(log, copy) { self.own(self.backup.note_gap(log.id, gap)) } else { Ok(()) }
+        if self.options.is_restore || !is_compacted(log, copy) {
+            return Ok(());
+        }
+        self.own(self.backup.note_gap(log.id, gap))
     }
 
     /// Marks the offsets from the copy's end up to `end` as lost.

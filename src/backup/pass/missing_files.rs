@@ -1,9 +1,10 @@
 //! Lets `--accept-loss` pass the files that a standalone source has lost, so that the backup gets all other records. A
-//! server may have the only copy of those, in a deleted file that it still has open.
+//! server may have the only copy of those, in a deleted file that it still has open. A restore passes the files that
+//! its backup has lost in the same way.
 //!
 //! Other damage stops a copy even so, because a repair or another node may save the records.
 
-use super::{BackupPass, Checked, Finished};
+use super::{BackupPass, Checked, Finished, Warning};
 use crate::backup::error::BackupError;
 use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::source::Bounds;
@@ -28,7 +29,7 @@ impl BackupPass<'_> {
     ) -> Result<u64, BackupError> {
         let is_failed_read = matches!(failure, BackupError::Source(_))
             && ["io", "corrupt"].contains(&failure.code());
-        if self.options.is_restore || !is_failed_read {
+        if !is_failed_read {
             return Err(failure);
         }
         let next = copy.offsets().end;
@@ -43,12 +44,15 @@ impl BackupPass<'_> {
             self.note_gap(log, copy, offsets.clone())?;
         }
         self.mark_lost(log, copy, offsets.end)?;
-        self.warned.lock().insert(log.id);
-        tracing::warn!(
-            "log {}: the source has lost the files with {}, so the backup marks them as lost",
-            log.name,
-            offset_range(&offsets)
-        );
+        self.warned.lock().insert((log.id, Warning::LossInSource));
+        // A restore has told of all missing files before it began.
+        if !self.options.is_restore {
+            tracing::warn!(
+                "log {}: the source has lost the files with {}, so the backup marks them as lost",
+                log.name,
+                offset_range(&offsets)
+            );
+        }
         Ok(offsets.end.since(next))
     }
 
@@ -75,7 +79,7 @@ impl BackupPass<'_> {
         failure: BackupError,
     ) -> Result<Checked, BackupError> {
         let is_lost = matches!(failure, BackupError::Source(_)) && failure.code() == "log_missing";
-        if self.options.is_restore || !is_lost {
+        if !is_lost {
             return Err(failure);
         }
         if !self.options.accepts_loss {
@@ -114,7 +118,7 @@ impl BackupPass<'_> {
 
     /// Says once for each log that the source has lost `what`.
     fn warn_of_loss(&self, log: &LogEntry, what: &str) {
-        if self.warned.lock().insert(log.id) {
+        if !self.options.is_restore && self.is_new_warning(log, Warning::LossInSource) {
             tracing::warn!(
                 "log {}: the source has lost {what}, and the backup has only those of their records that it has \
                  copied earlier",

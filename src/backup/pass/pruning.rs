@@ -1,91 +1,105 @@
-//! Deletes the copies of the logs that the source has deleted.
+//! Removes the records and the logs that the source has removed.
 //!
-//! A source that has lost its folder `logs/` begins a new catalog, which lacks those logs, too. So a log counts as
-//! deleted only if the source's catalog is the one that had it. The evidence for that is a named log that the source
-//! and the backup have under one id. The default log proves nothing, since it lies outside of that folder.
+//! A source also lacks logs after a restore of one topic or of an older copy, and after damage to its catalog. So a log
+//! counts as deleted only if the source has written down its id. A log with damage on either side isn't pruned, because
+//! the damage may be why its source begins later.
 
 use std::collections::BTreeSet;
 
-use super::BackupPass;
+use super::{BackupPass, Checked, Warning};
 use crate::backup::error::BackupError;
 use crate::backup::outcome::{Copied, Outcome};
-use crate::backup::source;
-use crate::log::{Catalog, LogEntry, LogId, LogName};
+use crate::backup::source::Bounds;
+use crate::log::copies::backup::LogCopy;
+use crate::log::{Catalog, LogEntry, LogId, LogName, Offset};
 use crate::text::words::quoted;
 
 impl BackupPass<'_> {
-    /// Returns the logs that the source's catalog may never have had, and notes them durably. This has to come before
-    /// the backup gets a new log, which would pass for evidence in the next run.
-    pub(super) fn note_kept_logs(
-        &self,
-        catalog: &Catalog,
-        listed: &[LogEntry],
-        has_deleted: bool,
-    ) -> Result<BTreeSet<LogId>, BackupError> {
-        let is_named = |log: &&LogEntry| !log.name.is_default();
-        let changes_named = has_deleted || listed.iter().any(|log| is_named(&log));
-        if self.options.is_restore || catalog.n_named() == 0 || !changes_named {
-            return Ok(BTreeSet::new());
-        }
-
-        let has_common = |logs: &[LogEntry]| {
-            logs.iter().filter(is_named).any(|log| catalog.find(&log.name, Some(log.id)).is_ok())
-        };
-        // `--log` and `--exclude` may leave out all logs that the two have in common.
-        let has_evidence = has_common(listed) || has_common(&source::logs(self.source, None)?);
-        self.own(self.backup.change_kept_logs(|kept| {
-            if !has_evidence {
-                kept.extend(catalog.logs().filter(is_named).map(|log| log.id));
-            }
-            for log in listed {
-                kept.remove(&log.id);
-            }
-        }))
+    /// Whether the run may remove records from this copy. Segments that the copy has lost are no obstacle once the
+    /// source has removed them.
+    pub(super) fn may_prune(&self, copy: &LogCopy, bounds: &Bounds) -> bool {
+        let is_source_intact = bounds.damage.is_none() && bounds.removed_to == bounds.offsets.start;
+        let is_copy_intact = copy.lost_end().is_none()
+            && copy.lost_start().is_none_or(|lost| lost.end <= bounds.removed_to);
+        self.options.prunes && is_source_intact && is_copy_intact
     }
 
-    /// With `--prune`, deletes the copies of the logs that the source lacks, apart from the `kept` ones. Otherwise the
-    /// first pass prints a note about each of them.
+    /// Removes the segments that the source has removed from the copies of these logs, and returns their starts.
+    pub(super) fn prune_records(
+        &self,
+        logs: &[Checked],
+    ) -> Result<Vec<(LogId, Offset)>, BackupError> {
+        let mut starts = Vec::new();
+        for log in logs.iter().filter(|log| log.has_prunable) {
+            let mut copy = self.own(self.backup.open_log(&log.entry))?;
+            let offsets =
+                self.own(copy.prune(log.bounds.removed_to).and_then(|()| copy.finish()))?;
+            starts.push((log.entry.id, offsets.start));
+        }
+        Ok(starts)
+    }
+
+    /// With `--prune`, deletes the copies of those `lacking` logs that the source has deleted, and warns of the others.
+    /// Otherwise the first pass prints a note about each of them.
     pub(super) fn prune_logs(
         &self,
-        lacking: Vec<LogName>,
-        kept: &BTreeSet<LogId>,
+        lacking: &[LogName],
         is_first: bool,
         outcome: &mut Outcome,
     ) -> Result<(), BackupError> {
         // Don't prune after a mismatch. The source may have been restored from an older backup that never had these
         // logs, and these may be their only copies.
-        let prunes = self.options.prunes && outcome.find_mismatch().is_none();
-        let catalog = self.own(self.backup.catalog())?;
-        let mut kept_topics = BTreeSet::new();
-        for name in lacking {
-            let kept_id = catalog.get(&name).ok().map(|log| log.id).filter(|id| kept.contains(id));
-            match kept_id {
-                Some(id) if prunes => {
-                    let is_new = self.warned.lock().insert(id);
-                    if is_new {
-                        kept_topics.insert(name.topic_name());
-                    }
+        if !self.options.prunes || outcome.find_mismatch().is_some() {
+            if is_first {
+                for name in lacking {
+                    let note = format!("the source no longer has {name}; the backup keeps it");
+                    self.observer.note(&note);
                 }
-                None if prunes => {
-                    self.own(self.backup.delete(&name))?;
-                    outcome.logs.push(Copied { name, ..Copied::default() });
-                }
-                _ if is_first => {
-                    self.observer
-                        .note(&format!("the source no longer has {name}; the backup keeps it"));
-                }
-                _ => {}
             }
+            return Ok(());
+        }
+        if lacking.is_empty() {
+            return Ok(());
         }
 
-        for topic in kept_topics {
+        let catalog = self.own(self.backup.catalog())?;
+        let lacking = Vec::from_iter(lacking.iter().filter_map(|name| catalog.get(name).ok()));
+        let ids = Vec::from_iter(lacking.iter().map(|log| log.id));
+        let deleted_ids = BTreeSet::from_iter(self.source.deleted_among(&ids)?);
+        let (deleted, kept): (Vec<_>, Vec<_>) =
+            lacking.into_iter().partition(|log| deleted_ids.contains(&log.id));
+        for log in deleted {
+            self.own(self.backup.prune_log(log))?;
+            outcome.logs.push(Copied { name: log.name.clone(), ..Copied::default() });
+        }
+        self.warn_of_kept(&kept, &*self.own(self.backup.catalog())?);
+        Ok(())
+    }
+
+    /// Says once for each topic or partition that it is kept, and how to delete it.
+    fn warn_of_kept(&self, kept: &[&LogEntry], catalog: &Catalog) {
+        let kept_ids = BTreeSet::from_iter(kept.iter().map(|log| log.id));
+        let mut topics = BTreeSet::new();
+        for log in kept.iter().filter(|log| self.is_new_warning(log, Warning::Kept)) {
+            let topic = log.name.topic_name();
+            if topics.contains(&topic) {
+                continue;
+            }
+            let is_whole = catalog.logs_of_topic(&topic).all(|log| kept_ids.contains(&log.id));
+            let (kind, name) = if is_whole { ("topic", &topic) } else { ("log", &log.name) };
+            let words = if name.as_str().starts_with('-') {
+                format!("--yes -- {name}")
+            } else {
+                format!("{name} --yes")
+            };
             tracing::warn!(
-                "topic {topic} isn't pruned, because nothing shows that the source has deleted it rather than lost it \
-                 with its folder `logs`. If it was deleted, `proglog -d {} topics delete {topic} --yes` removes it \
-                 from the backup",
+                "{kind} {name} isn't pruned: the source lacks it, but has no record of deleting it, so this may be \
+                 its only copy. If it was deleted, `proglog -d {} {kind}s delete {words}` removes it from the backup",
                 quoted(self.path.as_os_str())
             );
+            if is_whole {
+                topics.insert(topic);
+            }
         }
-        Ok(())
     }
 }

@@ -47,6 +47,10 @@ impl Source for Directory<'_> {
         Ok(self.entry(name)?.id)
     }
 
+    fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, BackupError> {
+        self.reader.deleted_among(ids).map_err(of_source)
+    }
+
     fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
         let cut = Cut::of_directory(&self.reader, only, |log| self.reader.read(log).map(Arc::new));
         cut.map(Some).map_err(of_source)

@@ -31,7 +31,7 @@ use crate::log::{CatalogReader, LogName, copies::backup};
 const DETAILS: &str = "\
 DEST becomes an ordinary directory with all logs, or only the log that --log names. The next run
 checks that each log in DEST matches the start of the source's log, and then copies what is new. Exit
-code 0 means that everything before the printed offsets is synced. A log that fails doesn't stop the
+code 0 means that the records between the printed offsets are synced. A log that fails doesn't stop the
 others. DEST has each transaction whole or not at all. `proglog restore` copies a backup back.
 
 For --log and --exclude, the name of a topic means all its partitions, and NAME~N only partition N.
@@ -79,7 +79,7 @@ pub(crate) struct BackupArgs {
     /// Remove the records and the logs that the source has removed
     ///
     /// This flag also compacts the copy of a compacted log. The source can't be a node's directory. A log is removed
-    /// only if the source still has another named log that it had at the same time.
+    /// only if the source has written down that a user has deleted it. A damaged log isn't pruned.
     #[arg(long)]
     prune: bool,
 
@@ -91,7 +91,8 @@ pub(crate) struct BackupArgs {
     compress: bool,
 
     /// If the source has removed records before they were copied, or a standalone source has lost their files, mark
-    /// them as lost and continue. Also continue if its ACL hides a log that DEST has
+    /// them as lost and continue. Also give up records that DEST has lost and the source lacks, and continue if its ACL
+    /// hides a log that DEST has
     #[arg(long)]
     accept_loss: bool,
 
@@ -193,6 +194,7 @@ pub(super) fn restore(
     from: &Path,
     open: impl FnOnce() -> Result<Target, Failure>,
     compresses: bool,
+    accepts_loss: bool,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
@@ -205,7 +207,7 @@ pub(super) fn restore(
     prepare_restore(path)?;
     check_node(from, context, false)?;
     let source = &open()?;
-    let options = &Options { compresses, is_restore: true, ..Options::default() };
+    let options = &Options { compresses, accepts_loss, is_restore: true, ..Options::default() };
     let backup =
         &open_destination(path, source, options, run).map_err(|error| run.failure(&error))?;
     let session = run.session(backup, path, options);

@@ -2,6 +2,7 @@
 
 #[cfg(feature = "program")]
 mod bucket;
+mod losses;
 pub(super) mod removed;
 pub(super) mod source;
 
@@ -55,8 +56,8 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     include_deleted: bool,
 
-    /// Succeed although --include-deleted could bring back deleted keys or aborted records, a log wasn't uploaded whole
-    /// to the bucket, or --take-over finds that packs are lost
+    /// Succeed although the backup has lost segments, --include-deleted could bring back deleted keys or aborted
+    /// records, a log wasn't uploaded whole to the bucket, or --take-over finds that packs are lost
     #[arg(long)]
     accept_loss: bool,
 
@@ -98,10 +99,6 @@ pub(crate) fn run(
             format!("`proglog -d {backup} backup {dir} --log {log}` copies one log of a directory");
         return Err(Failure::usage("--log is for a restore from a bucket").hint(hint).into());
     }
-    if args.accept_loss && !args.include_deleted {
-        let message = "--accept-loss is for --include-deleted, or for a backup in a bucket";
-        return Err(Failure::usage(message).into());
-    }
 
     let from = &home::directory(from);
     let choice = source::Choice {
@@ -110,24 +107,22 @@ pub(crate) fn run(
         includes_deleted: args.include_deleted,
         accepts_loss: args.accept_loss,
     };
-    let mut has_all_keys = Ok(());
     let open = || -> Result<_, Failure> {
         let (target, _) = source::open(from, &choice, context)?;
+        losses::check(&target, from, &context.root, args.accept_loss)?;
         removed::warn_of_all(&target, from)?;
-        has_all_keys =
-            target.logs(None)?.iter().try_for_each(|log| source::check_keys(&target, log));
         Ok(target)
     };
 
-    backup::restore(from, open, args.compress, context, out).map_err(|error| {
-        match error.downcast() {
+    backup::restore(from, open, args.compress, args.accept_loss, context, out).map_err(
+        |error| match error.downcast() {
             Ok(failure) => explain(failure, from, &context.root).into(),
             Err(error) => error,
-        }
-    })?;
+        },
+    )?;
 
     note_restored_retention(context);
-    rescue::check_intact(from).and(has_all_keys).map_err(|failure| failure.about(from))?;
+    rescue::check_intact(from).map_err(|failure| failure.about(from))?;
     context.note(&format!(
         "`proglog -d {} serve` serves it; add your other flags, such as --kafka-addr",
         quoted(context.root.as_os_str())
@@ -139,6 +134,7 @@ pub(crate) fn run(
 fn explain(failure: Failure, from: &Path, to: &Path) -> Failure {
     match &*failure.code {
         "no_such_log" if !is_incomplete(to) => failure.hint("name the DEST of a `backup`"),
+        losses::CODE => failure,
         _ if failure.exit == Exit::Damaged && is_incomplete(to) => failure.hint(format!(
             "`proglog -d {} verify --all` lists the damage: repair it there and run this again, or accept the copy \
              without the records, logs and cursors that it lacks, with `proglog -d {} repair --yes --accept-loss`",

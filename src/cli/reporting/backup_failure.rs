@@ -6,10 +6,10 @@ use std::path::Path;
 use super::exit::Exit;
 use super::failure::Failure;
 use super::output::quoted;
-use super::suggestions::{PlaceFlags, Scope, complete};
+use super::suggestions::{LOG, PlaceFlags, Scope, complete, flag};
 #[cfg(feature = "program")]
 use crate::backup::KafkaCopyError;
-use crate::backup::{BackupError, SourceError};
+use crate::backup::{BackupError, Lack, SourceError};
 #[cfg(feature = "program")]
 use crate::client::kafka::KafkaErrorKind;
 use crate::log::copies::backup::MAX_GAP_RECORDS;
@@ -64,6 +64,8 @@ fn with_fields(failure: Failure, error: &BackupError) -> Failure {
         BackupError::Kafka(error) => with_kafka_fields(failure, error),
         BackupError::Mismatch { offsets, .. }
         | BackupError::Gap { lost: offsets, .. }
+        | BackupError::LacksRecords { offsets, .. }
+        | BackupError::SourceLacksRecords { offsets, .. }
         | BackupError::MissedDeletes { offsets, .. } => with_offsets(failure, offsets),
         BackupError::LostOutcomes { cause } => {
             with_fields(failure, cause).field("lost_outcomes", true)
@@ -112,6 +114,8 @@ fn hint(error: &BackupError) -> Option<String> {
             copy_anew(log, backup)
         ),
         BackupError::LostEnd { log, backup } => copy_anew(log, backup),
+        BackupError::LacksRecords { log, lack, backup, .. } => hint_for_lack(log, *lack, backup),
+        BackupError::SourceLacksRecords { log, source_start, .. } => hint_for_lost_start(log, *source_start),
         BackupError::Overtaken { .. } => "run the command again, or raise the log's --compact-min-lag".into(),
         BackupError::Outpaced { .. } => {
             "back up over a faster link, or set the log's --compact-min-lag to more than the time that its copy takes"
@@ -154,12 +158,37 @@ fn hint(error: &BackupError) -> Option<String> {
     })
 }
 
+fn hint_for_lack(log: &LogName, lack: Lack, backup: &Path) -> String {
+    let dir = quoted(backup.as_os_str());
+    let put_back = "put the files back from another copy of the backup";
+    match lack {
+        Lack::BegunLater | Lack::StartInSource | Lack::MiddleInSource => format!(
+            "keep {dir}, which may have the only copy of other records, and begin a new backup in another directory"
+        ),
+        Lack::Start | Lack::End => {
+            format!("{put_back}, or add --accept-loss once to accept that those records are lost")
+        }
+        Lack::Middle => format!(
+            "{put_back}, or accept that those records are lost with `proglog -d {dir} repair --yes --accept-loss{}`",
+            flag(LOG, log.as_str().as_ref())
+        ),
+    }
+}
+
+fn hint_for_lost_start(log: &LogName, source_start: Offset) -> String {
+    format!(
+        "keep your older backups, which may have the only copy of those records, and restore them from there. To give \
+         them up instead, run `proglog truncate --before {source_start}{}`, and then this backup once with --accept-loss",
+        flag(LOG, log.as_str().as_ref())
+    )
+}
+
 /// An error in the backup's own files gets other hints than usual, because those would refer to the source.
 fn hint_for_destination(error: &LogError, backup: &Path) -> Option<String> {
     if ErrorClass::of(error) == ErrorClass::Damaged {
         return Some(format!(
-            "the backup is damaged, so start another backup in a new directory. `proglog -d {} verify --all` lists \
-             the damage",
+            "the backup is damaged, so keep it, and begin a new one in another directory. `proglog -d {} verify --all` \
+             lists the damage",
             quoted(backup.as_os_str())
         ));
     }

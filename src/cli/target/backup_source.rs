@@ -60,6 +60,19 @@ impl Source for Target {
         Ok(self.logs(Some(name))?.remove(0).id)
     }
 
+    fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, BackupError> {
+        match self {
+            Target::Directory(dir) => {
+                dir.catalog().and_then(|catalog| catalog.deleted_among(ids)).map_err(of_directory)
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => match server.call(server.client.deleted_among(ids)) {
+                Err(failure) if failure.code == "upgrade_needed" => Ok(Vec::new()),
+                deleted => Ok(deleted?),
+            },
+        }
+    }
+
     fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
         match self {
             Target::Directory(dir) => dir
@@ -155,6 +168,9 @@ impl Source for Target {
         range: Range<Offset>,
         form: FrameForm,
     ) -> Result<Frames, BackupError> {
+        // A directory doesn't say whether its server has a size limit, but its packs show what that server keeps.
+        let follows_packs = form == FrameForm::WholeBatches && self.root().is_some();
+        let form = if follows_packs { FrameForm::BatchesOfPacks } else { form };
         let mut frames = Target::frames_as(self, log, range, form)?;
         if self.undeleted_start(log).is_some() {
             // The restore has checked that the deleted records need none of the purged markers, or accepts that.

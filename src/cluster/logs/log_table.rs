@@ -118,6 +118,10 @@ impl LogTable for NodeLogs {
         self.replica().scrub(on_read)
     }
 
+    fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
+        self.replica().deleted_among(ids)
+    }
+
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {
         self.bucket.as_ref()
     }

@@ -32,6 +32,7 @@ pub(in crate::log) mod codec;
 mod compression;
 mod cursor;
 mod definition;
+mod deleted_logs;
 mod entry;
 mod feature;
 mod file;

@@ -8,17 +8,18 @@
 //!   has reached the successors of all records that its source had removed. `receiver` explains this.
 //! - A new log is marked until its whole topic is copied. `unfinished` explains this.
 //! - A log with transactions is marked as a backup's in its file `outcomes`. `outcomes` explains that file.
+//! - A log's bounds claim no record that was pruned or isn't durable. `copy_bounds` explains them.
 //! - The catalog has the mark for compressed batches before any log has such a batch.
 
 #[cfg(feature = "program")]
 mod bucket_copy;
+mod copy_bounds;
 pub(crate) mod cut;
 mod deletion;
 pub(crate) mod kafka_copy;
 pub(crate) mod kafka_record;
 pub(crate) mod kafka_source;
 pub(crate) mod kept_ids;
-mod kept_logs;
 mod log_copy;
 pub(crate) mod outcomes;
 pub(crate) mod set_aside;
@@ -27,10 +28,12 @@ pub(crate) mod source_starts;
 pub(crate) mod test_source;
 mod unfinished;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use self::copy_bounds::CopyBounds;
 use self::kept_ids::KeptIds;
 pub(crate) use self::log_copy::LogCopy;
 use crate::log::base::raft::RaftDir;
@@ -44,10 +47,11 @@ use crate::log::base::types::{
 use crate::log::catalog::{Baselines, Catalog, LogEntry, StoredFeature};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::copies::receiver::Receiver;
+use crate::log::handles::catalog_reader::existing_dir;
 use crate::log::handles::log_set::LogSet;
 use crate::log::log::Log;
+use crate::log::single::bounds::Bounds;
 use crate::log::single::transactions::Outcomes;
-use crate::log::single::writing::writer::Role;
 
 /// The most missing records that a backup can mark as lost, with one tombstone for each.
 pub(crate) const MAX_GAP_RECORDS: u64 = MAX_TOMBSTONES;
@@ -59,6 +63,8 @@ pub(crate) struct BackupDir {
     logs: LogSet,
     /// Whether logs without a setting of their own are compressed.
     pub(crate) compresses: bool,
+    /// Whether the logs get bounds. Those of a restore don't, since a plain `append` may continue them.
+    pub(crate) keeps_bounds: bool,
     /// Whether opening the backup has created its default log.
     pub(crate) is_new: bool,
     /// Whether this process has written the mark for compressed batches. A mark that a killed process has left
@@ -97,20 +103,28 @@ impl BackupDir {
         let lock = WriterLock::take(&dir)?;
         // Check again, because the directory may have become a cluster node while this process waited for the lock.
         RaftDir::reject_member(&dir)?;
-        let is_new = dir.list()?.segments.is_empty();
+        let is_new = dir.list()?.segments.is_empty() && !CopyBounds::replace_lost_segments(&dir)?;
         if is_new {
             dir.mark_incomplete()?;
         }
-        let default = Arc::new(Log::recover(dir, lock, config(first_offset), Role::Standalone)?);
+        let default = Arc::new(Log::recover_copy(dir, lock, config(first_offset))?);
         let logs = LogSet::beside(&default)?.with_max_logs(u64::MAX).appending_changes();
         // A directory with only an empty default log counts as a new backup, too. A server may have created that log.
         // With stored rules or users, it is still that server's, and the backup will be refused.
         let is_unused = |it: Arc<Catalog>| it.n_named() == 0 && it.access().is_empty();
-        if default.append_offset() == Offset(0) && is_unused(logs.list()?) {
+        let is_empty = default.append_offset() == Offset(0) && !Bounds::is_end_saved(default.dir());
+        if is_empty && is_unused(logs.list()?) {
             default.dir().mark_incomplete()?;
         }
         let has_marked_batches = AtomicBool::new(false);
-        Ok(BackupDir { default, logs, compresses: false, is_new, has_marked_batches })
+        Ok(BackupDir {
+            default,
+            logs,
+            compresses: false,
+            keeps_bounds: false,
+            is_new,
+            has_marked_batches,
+        })
     }
 
     /// Leaves the id out of a catalog that is created from now on. A backup needs none, because a restore gets a new
@@ -216,7 +230,8 @@ impl BackupDir {
         Ok(())
     }
 
-    /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error.
+    /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error, unless it only lacks
+    /// whole segments.
     pub(crate) fn open_log(&self, entry: &LogEntry) -> Result<LogCopy, LogError> {
         let is_default = entry.name.is_default();
         // `entry` may be the source's, whose numbers are newer than the copy's.
@@ -227,13 +242,14 @@ impl BackupDir {
         entry.deleted_to = own.deleted_to;
         let log = match is_default {
             true => Arc::clone(&self.default),
-            false => Arc::new(self.logs.open_unsettled(&entry, config(Offset(0)))?),
+            false => Arc::new(self.open_named(&entry)?),
         };
         log.refusal().map_or(Ok(()), Err)?;
         let file = Outcomes::load(log.dir())?.unwrap_or_default();
         let outcomes = file.with_numbers(&entry.numbers, log.append_offset());
         // The default log stays open, so it hasn't read the catalog.
         log.hide_before(entry.deleted_to);
+        let bounds = CopyBounds::load(&log, self.keeps_bounds)?;
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
         receiver.compresses = self.is_compressed(&entry)?;
@@ -241,7 +257,19 @@ impl BackupDir {
         receiver.keeps_fast_codecs = catalog.keeps_fast_codecs(&entry, self.compresses, None);
         receiver.layout = catalog.pack_layout(&entry);
         let root = self.default.dir().clone();
-        Ok(LogCopy::new(receiver, root, is_default, outcomes, entry.numbers))
+        Ok(LogCopy::new(receiver, root, is_default, outcomes, entry.numbers, bounds))
+    }
+
+    fn open_named(&self, entry: &LogEntry) -> Result<Log, LogError> {
+        let reader = self.logs.catalog();
+        let folder = &reader.file.folder;
+        let dir = folder.log_dir(&entry.name, entry.id);
+        if let Err(missing) = existing_dir(folder, entry)
+            && !(missing.code() == "log_missing" && CopyBounds::replace_lost_segments(&dir)?)
+        {
+            return Err(missing);
+        }
+        Log::open_copy(dir, config(Offset(0)), &reader.shared, entry)
     }
 
     /// Creates a named log with the id and the settings of `entry`. A copy that was set aside keeps its records.
@@ -250,14 +278,29 @@ impl BackupDir {
         self.update_codec(entry)
     }
 
+    /// Deletes a copy in order to make it again.
     pub(crate) fn delete(&self, name: &LogName) -> Result<(), LogError> {
-        match self.logs.delete(name) {
+        self.delete_noting(name, false)
+    }
+
+    /// Deletes the copy of a log that the source has deleted. A backup of this backup may then do the same.
+    pub(crate) fn prune_log(&self, log: &LogEntry) -> Result<(), LogError> {
+        self.delete_noting(&log.name, true)
+    }
+
+    /// Forgets that these logs were pruned, before they are copied again from a restored source.
+    pub(crate) fn forget_pruned(&self, ids: &BTreeSet<LogId>) -> Result<(), LogError> {
+        if ids.is_empty() { Ok(()) } else { self.logs.catalog().file.folder.forget_deleted(ids) }
+    }
+
+    fn delete_noting(&self, name: &LogName, notes_deletion: bool) -> Result<(), LogError> {
+        match self.logs.delete_noting(name, notes_deletion) {
             // Writing the new catalog needs free space, so delete the log's files first. If the process crashes in
             // between, the next run finishes the deletion.
             Err(error) if error.is_full_disk() => {
                 let reader = self.logs.catalog();
                 reader.file.folder.remove(&reader.path_of(self.catalog()?.get(name)?))?;
-                self.logs.delete(name)
+                self.logs.delete_noting(name, notes_deletion)
             }
             deleted => deleted,
         }

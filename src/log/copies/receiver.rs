@@ -27,6 +27,9 @@ use crate::log::single::reading::segment_size::share;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
 
+/// A tombstone has only a few numbers, so its frame is shorter than this.
+const MAX_TOMBSTONE_BYTES: usize = 80;
+
 /// The frames in `bytes`, up to the first one whose length is wrong. Nothing else is verified.
 fn each_frame(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     iter::from_fn(move || {
@@ -54,6 +57,16 @@ impl Frames {
             Offset(0) => self.next.since(start),
             _ => each_frame(&self.bytes).map(in_frame).sum::<u64>() + self.end().since(self.next),
         }
+    }
+
+    /// How many of those records are tombstones, which stand for lost ones.
+    pub(crate) fn n_lost(&self) -> u64 {
+        // Only short frames are decoded, since this is asked of all that a backup copies.
+        let short = each_frame(&self.bytes).filter(|frame| frame.len() <= MAX_TOMBSTONE_BYTES);
+        let is_tombstone = |frame: &&[u8]| {
+            frame::decode_with(frame, true).is_ok_and(|record| record.record_type == TYPE_LOST)
+        };
+        short.filter(is_tombstone).count() as u64 + self.end().since(self.next)
     }
 
     /// Whether the first of these verified frames has the record at `offset`, and not a later one or a tombstone.

@@ -227,6 +227,11 @@ impl CatalogReader {
         Ok(found.into_iter().filter(|(id, _)| !known.contains(id)).map(|(_, path)| path).collect())
     }
 
+    /// Those of these logs whose deletion by a user the directory has written down.
+    pub(crate) fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
+        self.file.folder.deleted_among(ids)
+    }
+
     /// Creates or moves a cursor, durably. The records before it are synced first, so that no power cut leaves it
     /// beyond the end of its log.
     ///

@@ -237,13 +237,39 @@ impl LogSet {
     /// # Errors
     /// `InUse` if it is open for writing, a [`CatalogError`] such as `NoSuchLog`, or an I/O error.
     pub fn delete(&self, name: &LogName) -> Result<(), LogError> {
+        let notes_deletion = self.notes_deletions();
+        self.delete_noting(name, notes_deletion)
+    }
+
+    /// Whether a user's deletions are written down for `backup --prune`. In a backup they aren't, since people delete a
+    /// log there to have it copied again.
+    fn notes_deletions(&self) -> bool {
+        !self.reader.is_backup() && !self.file().folder.root.is_marked_incomplete()
+    }
+
+    /// Like [`LogSet::delete`], for a caller that decides whether backups of this directory may repeat the deletion.
+    pub(in crate::log) fn delete_noting(
+        &self,
+        name: &LogName,
+        notes_deletion: bool,
+    ) -> Result<(), LogError> {
         let id = self.list()?.get(name)?.id;
         let lock = if name.is_default() { None } else { self.exclude_writer(name, id)? };
         let change = Change::Delete { name: name.clone(), id };
         self.commit_one(&change)?;
+        if notes_deletion {
+            self.note_deletions(slice::from_ref(&change));
+        }
         // On NFS a locked file can't be removed for good.
         drop(lock);
         self.remove_deleted(&[change])
+    }
+
+    /// Writes down the logs that a user's durable changes have deleted, for `backup --prune`.
+    pub(crate) fn note_deletions(&self, changes: &[Change]) {
+        // The lock keeps the lines of concurrent commands apart. Without it, one of them may merely be lost.
+        let _locked = self.file().begin();
+        self.file().folder.note_deleted_by(changes);
     }
 
     /// Locks a named log that is to be deleted. `None` if its directory is gone.

@@ -10,7 +10,8 @@ use crate::log::base::system::fs::{FileSystem, OsFileSystem};
 use crate::log::base::system::threading::Mutex;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{
-    CommitPolicy, LogConfig, LogError, Offset, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
+    CommitPolicy, CorruptReason, Corruption, LogConfig, LogError, Offset, Recovery,
+    RecoveryProgress, Stopwatch, SyncPolicy,
 };
 use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
@@ -126,12 +127,64 @@ impl Log {
         })
     }
 
+    /// Like [`Log::recover`], for a log of a backup, which keeps the bounds itself. If segments are missing in the
+    /// middle, the log begins after them, so that it can still take new records. The older segments stay untouched.
+    pub(in crate::log) fn recover_copy(
+        dir: LogDir,
+        lock: WriterLock,
+        config: LogConfig,
+    ) -> Result<Log, LogError> {
+        let recover_segments = |dir: &LogDir, listing, bounds: &KeptBounds, config: &LogConfig| {
+            let plan = recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)?;
+            let Some(last_damaged) = last_before_hole(&plan.recovery) else { return Ok(plan) };
+            let mut listing = dir.list()?;
+            listing.segments.retain(|files| files.base > last_damaged);
+            if !listing.segments.iter().any(|files| files.has_store) {
+                return Ok(plan);
+            }
+            recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)
+        };
+        let no_bounds = |_: &LogDir, _: &Listing, _: &LogConfig| Ok(KeptBounds::default());
+        Log::recover_with(dir, lock, config, Role::Standalone, no_bounds, recover_segments)
+    }
+
+    /// Like [`Log::recover_copy`], for a named log with this entry in the backup's catalog.
+    pub(in crate::log) fn open_copy(
+        dir: LogDir,
+        config: LogConfig,
+        catalog: &Arc<SharedCatalog>,
+        entry: &LogEntry,
+    ) -> Result<Log, LogError> {
+        let lock = WriterLock::take(&dir)?;
+        let log = Log::recover_copy(dir, lock, config)?;
+        log.adopt_catalog(&OutcomeWatch::new(&log.dir, Some(catalog)), Some(entry))?;
+        log.continue_after_eviction(Some(catalog))?;
+        log.skip_deleted()?;
+        Ok(log)
+    }
+
     /// Like [`Log::recover`], but `recover_segments` examines the segments, and makes the harmless changes.
     pub(super) fn recover_by(
+        dir: LogDir,
+        lock: WriterLock,
+        config: LogConfig,
+        role: Role,
+        recover_segments: impl FnOnce(
+            &LogDir,
+            Listing,
+            &KeptBounds,
+            &LogConfig,
+        ) -> Result<RecoveryPlan, LogError>,
+    ) -> Result<Log, LogError> {
+        Log::recover_with(dir, lock, config, role, KeptBounds::load, recover_segments)
+    }
+
+    fn recover_with(
         dir: LogDir,
         mut lock: WriterLock,
         config: LogConfig,
         role: Role,
+        load_bounds: fn(&LogDir, &Listing, &LogConfig) -> Result<KeptBounds, LogError>,
         recover_segments: impl FnOnce(
             &LogDir,
             Listing,
@@ -143,7 +196,7 @@ impl Log {
         let listing = dir.list()?;
         let outcomes = listing.has_outcomes.then(|| OutcomeSources::of_file(&dir)).transpose()?;
         let may_lose_lock = lock.is_on_linked_store(&dir);
-        let bounds = KeptBounds::load(&dir, &listing, &config)?;
+        let bounds = load_bounds(&dir, &listing, &config)?;
         let listing = bounds.ensure_segment(&dir, listing)?;
         let plan = recover_segments(&dir, listing, &bounds, &config)?;
         if let Some(observer) = &config.observer {
@@ -266,6 +319,17 @@ fn recover_all(
         bounds.begin_writing(dir)?;
     }
     Ok(plan)
+}
+
+/// If all damage consists of missing stores: the base offset of the last segment that lacks its own, or that they follow.
+fn last_before_hole(recovery: &Recovery) -> Option<Offset> {
+    let is_of_file = |damage: &Corruption| {
+        matches!(damage.reason, CorruptReason::Missing { .. } | CorruptReason::NoStore)
+    };
+    if recovery.damage_untold > 0 || !recovery.damage.iter().all(is_of_file) {
+        return None;
+    }
+    recovery.damage.iter().map(|damage| damage.segment).max()
 }
 
 fn damaged(dir: &LogDir, recovery: &Recovery) -> Option<LogError> {

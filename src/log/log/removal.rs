@@ -79,6 +79,16 @@ impl Log {
         }
     }
 
+    /// Removes the segments that [`Log::recover_copy`] has left out, oldest first.
+    pub(in crate::log) fn remove_segments_before_hole(&self) -> Result<(), LogError> {
+        let mut lock = self.removing.lock();
+        let start = self.view.segments_start();
+        for files in self.dir.list()?.segments.into_iter().take_while(|files| files.base < start) {
+            lock.pass_on(&self.dir, start, || self.dir.remove_segment(files))?;
+        }
+        Ok(())
+    }
+
     /// Takes the oldest `n_removed` segments out of the list.
     fn unlist_oldest(&self, n_removed: usize) {
         if n_removed == 0 {

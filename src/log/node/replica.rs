@@ -229,6 +229,11 @@ impl Replica {
         Arc::clone(&self.state().durable)
     }
 
+    /// Those of these logs whose deletion this node has applied. It knows nothing of those that a snapshot has dropped.
+    pub(crate) fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
+        self.folder.deleted_among(ids)
+    }
+
     pub(crate) fn n_open(&self) -> usize {
         self.open.len()
     }

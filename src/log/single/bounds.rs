@@ -6,10 +6,11 @@
 //! since a file that is missing or torn claims nothing.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use crate::log::base::format::item::{self, FileKind};
 use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{self, Access};
+use crate::log::base::system::fs::{self, Access, StorageFile};
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
 
 const KIND: FileKind = FileKind::Bounds;
@@ -106,6 +107,23 @@ impl Bounds {
     /// The offsets that are missing before a log whose oldest segment is now at `base`.
     pub(in crate::log) fn missing_before(self, base: Offset) -> Option<Range<Offset>> {
         (self.first < base).then_some(self.first..base)
+    }
+
+    /// Like [`Bounds::save`], but the file stays, so a kill doesn't erase what it proves. Returns it for a sync.
+    pub(in crate::log) fn overwrite(self, dir: &LogDir) -> Result<Arc<dyn StorageFile>, LogError> {
+        let bytes = item::encode(KIND, |message| {
+            message.number(3, self.first.0);
+            message.number(4, self.end.0);
+        })?;
+        let path = dir.bounds_path();
+        let file = match dir.open_unshared(&path) {
+            Err(error) if error.is_not_found() => dir.open_file(&path, Access::CreateNew)?,
+            opened => opened?,
+        };
+        fs::write_full(&*file, &bytes, 0)
+            .and_then(|()| file.set_len(bytes.len() as u64))
+            .map_err(|error| LogError::io("write", &path, error))?;
+        Ok(file)
     }
 }
 

@@ -13,8 +13,8 @@ use super::status::status;
 use super::target;
 use crate::log::copies::backup::kept_ids::KeptId;
 use crate::log::{
-    Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogName, LogSummary, Offset,
-    TransactionOutcome,
+    Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogId, LogName, LogSummary,
+    Offset, TransactionOutcome,
 };
 use crate::server::admission::{Action, Caller, Need};
 use crate::service::LogHandle;
@@ -40,6 +40,15 @@ pub(super) async fn catalog(
     let only =
         (!only.is_empty()).then(|| target::log_name(&service.admission, only)).transpose()?;
     let logs = service.logs.set().map_err(|error| status(&error))?;
+    if !request.get_ref().deleted_among.is_empty() {
+        // Ids are random, so the caller learns only about logs that it has once been shown.
+        let ids = request.get_ref().deleted_among.iter().filter_map(|id| LogId::parse(id));
+        let deleted = logs.deleted_among(ids.collect()).await.map_err(|error| status(&error))?;
+        let deleted_log_ids = deleted.iter().map(LogId::to_string).collect();
+        let part = extended::CatalogPart { deleted_log_ids, ..Default::default() };
+        return Ok(Box::pin(stream::iter([Ok(part)])));
+    }
+
     let (stable, catalog) = logs.cut_for_client().await.map_err(|error| status(&error))?;
     let with_summaries = request.get_ref().with_summaries;
     let wants_ids = request.get_ref().with_transactional_ids;
@@ -81,6 +90,7 @@ fn parts(
         cursors: Vec::new(),
         transactional_ids: None,
         has_stored_access: false,
+        deleted_log_ids: Vec::new(),
         baselines: baselines.map(|all| all.of_one(log.id).encode().into()),
         summary: with_summary.then(|| LogSummary::of(&log, &[], None).into()),
     });
@@ -159,9 +169,11 @@ pub(super) async fn frames(
         return missing_files(&log).await;
     }
 
+    let keeps_fast_codecs = message.accepts_fast_codecs
+        && service.logs.set().is_ok_and(|logs| logs.copies_fast_codecs(&name));
     let read = || async {
         let range = Offset(message.offset)..Offset(message.end_offset);
-        let form = FrameForm::accepted(message.accepts_batches, message.accepts_fast_codecs);
+        let form = FrameForm::accepted(message.accepts_batches, keeps_fast_codecs);
         let frames = log.frames_as(range, form).await?;
         let table = if message.with_producers { log.saved_producers().await? } else { Vec::new() };
         Ok((frames, table))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::service::Logs;
 use crate::log::copies::backup::cut::StableOffsets;
-use crate::log::{Catalog, LogEntry};
+use crate::log::{Catalog, LogEntry, LogId, LogName};
 use crate::service::ServiceError;
 
 impl Logs {
@@ -30,6 +30,23 @@ impl Logs {
             catalog => catalog?,
         };
         Ok((stable, catalog))
+    }
+
+    /// Those of these logs whose deletion by a user this server has written down.
+    pub(crate) async fn deleted_among(&self, ids: Vec<LogId>) -> Result<Vec<LogId>, ServiceError> {
+        if self.backend.is_replicated() {
+            // The caller may have learned of the deletion from another node.
+            self.backend.read_barrier().await?;
+        }
+        self.query_table(move |table| table.deleted_among(&ids)).await
+    }
+
+    /// Whether a copy of this log may get batches of lz4 and snappy whole. Under this server's size limit they would
+    /// count more than here, so a restored server would remove records that this one keeps.
+    pub(crate) fn copies_fast_codecs(&self, name: &LogName) -> bool {
+        let catalog = self.backend.cached_catalog().unwrap_or_default();
+        let settings = catalog.get(name).map(|log| log.settings).unwrap_or_default();
+        settings.size_limit(self.backend.default_retention().max_bytes).is_none()
     }
 
     async fn stable_offsets(

@@ -132,8 +132,9 @@ fn pack_backup_and_restore_keep_the_batches_and_say_so_unless_they_get_compress(
         };
 
         let scratch = tempfile::tempdir().expect("a directory");
-        let [of_server, whole, restored] =
-            ["of-server", "whole", "restored"].map(|name| scratch.path().join(name));
+        let [of_server, plain, whole, restored, compressed] =
+            ["of-server", "plain", "whole", "restored", "compressed"]
+                .map(|name| scratch.path().join(name));
         let backup = format!("backup {} --server {}", of_server.display(), broker.0.grpc[0]);
         let ran = run(&format!("{backup}{flag}"));
         assert_eq!(ran.stderr.contains(NOTE), flag.is_empty(), "{}", ran.stderr);
@@ -142,9 +143,35 @@ fn pack_backup_and_restore_keep_the_batches_and_say_so_unless_they_get_compress(
         assert_eq!(run(&backup).stderr, "", "a later run repeats the note");
 
         assert!(broker.0.end(0, Signal::TERM));
-        run_in(&source, &format!("backup {}", whole.display())).success();
-        check(&restored, format!("restore {}", whole.display()));
+        run_in(&source, &format!("backup {}", plain.display())).success();
+        assert!(!has_whole(&plain, &batch), "no pack shows that the server keeps the batch");
         check(&source, format!("pack --log {TOPIC}"));
+        run_in(&source, &format!("backup {}", whole.display())).success();
+        assert_eq!(has_whole(&whole, &batch), flag.is_empty());
+        if flag.is_empty() {
+            check(&restored, format!("restore {}", whole.display()));
+            run_in(&compressed, &format!("restore {} --compress", whole.display())).success();
+            assert!(!has_whole(&compressed, &batch));
+        }
+    }
+}
+
+#[test]
+fn no_backup_of_a_server_with_a_size_limit_keeps_a_batch_of_lz4_whole() {
+    let broker = Broker::start_with(&["--retain-bytes=1GiB"]);
+    create_topic(&mut broker.connect(), LZ4.0);
+    let batch = produce(&mut broker.connect(), LZ4);
+    let source = broker.0.log_dir(0);
+    assert!(has_whole(&source, &batch));
+
+    let read = |dir: &Path| run_in(dir, &format!("read --log {TOPIC} --output json")).success();
+    for place in [format!("--server {}", broker.0.grpc[0]), format!("-d {}", source.display())] {
+        let backup = tempfile::tempdir().expect("a directory");
+        let ran = run(&format!("backup {} {place}", backup.path().display()));
+        assert!(!ran.stderr.contains(NOTE), "{}", ran.stderr);
+        ran.success();
+        assert!(!has_whole(backup.path(), &batch), "a restored server would keep FEWER records");
+        assert_eq!(read(backup.path()), read(&source));
     }
 }
 

@@ -136,7 +136,10 @@ fn a_backup_has_all_logs_and_the_next_one_touches_only_what_is_new() {
             files(&source.copy()).into_iter().filter(|(path, file)| first.get(path) != Some(file));
         let names =
             Vec::from_iter(changed.map(|(path, _)| path.file_name().expect("a name").to_owned()));
-        assert_eq!(names, ["catalog", "deleted-cursors", "6.index", "6.store"]);
+        assert_eq!(
+            names,
+            ["catalog", "deleted-cursors", "18446744073709551615.index.new", "6.index", "6.store"]
+        );
         source.assert_equal("@default");
         source.assert_equal("orders");
         let without_sizes = |list: String| {

@@ -16,29 +16,29 @@ use crate::serving::Serving;
 
 const FLAGS: &str = "--segment-bytes 1KiB --fsync never";
 
-fn path(place: &Place, name: &str) -> PathBuf {
+pub(super) fn path(place: &Place, name: &str) -> PathBuf {
     place.log().with_file_name(name)
 }
 
-fn dir_of(root: &Path, log: &str) -> PathBuf {
+pub(super) fn dir_of(root: &Path, log: &str) -> PathBuf {
     let reader = CatalogReader::open(root).expect("a directory");
     let catalog = reader.load().expect("a catalog");
     reader.path_of(catalog.logs().find(|entry| entry.name.as_str() == log).expect("a log"))
 }
 
-fn to(server: &Serving) -> String {
+pub(super) fn to(server: &Serving) -> String {
     format!(" --server {}", server.grpc)
 }
 
 /// Appends records of which two fill a segment.
-fn append(place: &Place, log: &str, n_records: usize, flags: &str) {
+pub(super) fn append(place: &Place, log: &str, n_records: usize, flags: &str) {
     let lines = format!("{:400}\n", "x").repeat(n_records);
     let words = format!("append --log {log} --batch-records 1{flags}");
     place.run_with(&words, lines.as_bytes()).success();
 }
 
 /// The offsets of the records that each log of a directory has.
-fn offsets_in(dir: &Path) -> BTreeMap<String, Vec<u64>> {
+pub(super) fn offsets_in(dir: &Path) -> BTreeMap<String, Vec<u64>> {
     let reader = CatalogReader::open(dir).expect("a directory");
     let catalog = reader.load().expect("a catalog");
     let logs = catalog.logs().map(|entry| {
@@ -62,12 +62,12 @@ fn restored(place: &Place, backup: &str) -> BTreeMap<String, Vec<u64>> {
     offsets
 }
 
-fn remove(path: &Path) {
+pub(super) fn remove(path: &Path) {
     if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }.expect("removed");
 }
 
 /// Removes the files of a directory whose names begin or end with one of these words.
-fn remove_matching(dir: &Path, words: &str) {
+pub(super) fn remove_matching(dir: &Path, words: &str) {
     for file in dir.read_dir().expect("a directory").flatten().filter(|it| it.path().is_file()) {
         let name = file.file_name().to_string_lossy().into_owned();
         if words.split(' ').any(|word| name.starts_with(word) || name.ends_with(word)) {
@@ -76,7 +76,7 @@ fn remove_matching(dir: &Path, words: &str) {
     }
 }
 
-fn copy_tree(from: &Path, to: &Path) {
+pub(super) fn copy_tree(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-aT").args([from, to]).status().expect("cp runs").success());
 }
 

@@ -34,6 +34,7 @@
 //! - `pack` and `pack_kills`: packing by the command and by a server, and kills amid it
 //! - `imported_times`: the times that records name themselves
 //! - `backup` and `backup_losses`: copies of a directory and of a server, also after its files were removed
+//! - `backup_sequences`: what a backup prunes, and what it reports, after several mishaps
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
@@ -48,6 +49,7 @@
 mod backup;
 mod backup_losses;
 mod backup_packs;
+mod backup_sequences;
 mod catalog;
 mod cluster;
 mod compaction;

@@ -38,7 +38,7 @@ pub(super) fn print_log(log: &Copied, context: &Context, out: &mut impl Write) -
 
     let Some(offsets) = offsets else {
         let fate = if set_aside.is_some() {
-            "set aside, because its topic was deleted and created again"
+            "set aside, because the source has replaced its topic"
         } else {
             "deleted, because the source has deleted it"
         };

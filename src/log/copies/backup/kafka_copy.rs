@@ -67,6 +67,7 @@ impl BackupDir {
 
     pub(crate) fn open_kafka_copy(&self, entry: &LogEntry) -> Result<KafkaCopy, LogError> {
         let mut copy = self.open_log(entry)?;
+        copy.check_start()?;
         // Kafka still has the records, and decoding a pack again would take a sixth of the CPU time of the copy.
         copy.receiver.source = FrameSource::Own;
         let max_record_bytes =
@@ -218,7 +219,9 @@ impl KafkaCopy {
     /// Removes all offsets below `offset`. Unlike [`KafkaCopy::prune`], this may rewrite a segment.
     pub(crate) fn prune_exactly(&mut self, offset: Offset) -> Result<(), LogError> {
         self.end_pack()?;
-        self.copy.log().rewrite_from(offset.min(self.frames.next), self.copy.receiver.layout)
+        let offset = offset.min(self.frames.next);
+        self.copy.raise_start(offset)?;
+        self.copy.log().rewrite_from(offset, self.copy.receiver.layout)
     }
 
     /// Merges small packs, and then compresses the copy as its settings say. With `may_compact`, it also compacts a

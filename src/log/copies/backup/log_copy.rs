@@ -2,6 +2,7 @@
 
 use std::ops::{ControlFlow, Range};
 
+use super::copy_bounds::CopyBounds;
 use crate::log::base::format::frame::{self, Stamp};
 use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::{NewRecord, TYPE_LOST};
@@ -10,7 +11,6 @@ use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::copies::receiver::Receiver;
 use crate::log::log::Log;
-use crate::log::single::bounds::Bounds;
 use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::single::reading::frames::{FrameForm, Frames, tag_before};
 use crate::log::single::transactions::{Numbers, Outcomes};
@@ -43,6 +43,7 @@ pub(crate) struct LogCopy {
     pub(super) outcomes: Outcomes,
     /// The log's numbers for the backup's catalog: its present ones, and those of the new cut after a merge.
     pub(super) numbers: Numbers,
+    pub(super) bounds: CopyBounds,
 }
 
 impl LogCopy {
@@ -52,6 +53,7 @@ impl LogCopy {
         is_default: bool,
         outcomes: Outcomes,
         numbers: Numbers,
+        bounds: CopyBounds,
     ) -> LogCopy {
         LogCopy {
             receiver,
@@ -64,6 +66,7 @@ impl LogCopy {
             merge_from: None,
             outcomes,
             numbers,
+            bounds,
         }
     }
 
@@ -155,6 +158,7 @@ impl LogCopy {
     /// The next run then begins it again.
     pub(crate) fn begin_at(&mut self, start: Offset) -> Result<(), LogError> {
         assert!(self.offsets().is_empty(), "a copy with records keeps its start");
+        self.withdraw_bounds()?;
         self.log().reset_to(start)
     }
 
@@ -191,10 +195,17 @@ impl LogCopy {
         self.receiver.end_pack()
     }
 
-    /// Removes the segments that lie wholly below `offset`.
+    /// Removes the segments that lie wholly below `offset`. A lost start is forgotten if it lies below `offset`, too.
     pub(crate) fn prune(&mut self, offset: Offset) -> Result<(), LogError> {
         self.receiver.end_pack()?;
-        self.log().trim(offset.min(self.log().append_offset())).map(drop)
+        let end = self.log().append_offset();
+        let offset = offset.min(end);
+        let starts = self.log().segments().into_iter().map(|segment| segment.base_offset);
+        let Some(start) = starts.chain([end]).rfind(|start| *start <= offset) else {
+            return Ok(());
+        };
+        self.raise_start(start)?;
+        self.log().trim(offset).map(drop)
     }
 
     /// Whether the copy has grown so much that compacting it again is worth the work.
@@ -247,12 +258,18 @@ impl LogCopy {
         log.pack_with(&options, &mut progress).map(drop)
     }
 
-    /// Syncs all records, and returns their offsets.
+    /// Syncs all records, saves the bounds, and returns the offsets.
     ///
     /// A backup that was complete before this run should stay complete. So if a named log's copy isn't whole, this
     /// removes everything from the first pack that the run has added, and then removes the file `incomplete`. The
     /// default log can't be truncated, because it stays open, so in its case the backup stays marked as incomplete.
     pub(crate) fn finish(mut self) -> Result<Range<Offset>, LogError> {
+        let offsets = self.close()?;
+        self.save_bounds(offsets.end);
+        Ok(offsets)
+    }
+
+    fn close(&mut self) -> Result<Range<Offset>, LogError> {
         self.receiver.end_pack()?;
         let log = self.log();
         // The default log is only synced and stays open, because it holds the lock on the backup's directory.
@@ -277,7 +294,6 @@ impl LogCopy {
 /// Removes all records of a closed log from the segment at `base` on, the newest segment first. The segment at `base`
 /// is replaced by an empty one, so that the log ends there.
 fn remove_segments_from(dir: &LogDir, base: Offset) -> Result<(), LogError> {
-    Bounds::remove(dir)?;
     for files in dir.list()?.segments.into_iter().rev().take_while(|files| files.base >= base) {
         dir.remove_segment(SegmentFiles { has_store: files.base > base, ..files })?;
     }

@@ -225,7 +225,7 @@ impl LogCopy {
             Numbers::new(theirs.numbers().next(), theirs.numbers().open(), [], n_aborts);
         merged.is_backup = true;
 
-        let merged = merged.folded(offsets);
+        let merged = merged.folded(self.first_stored()..offsets.end);
         if merged != *own {
             merged.save(self.log().dir())?;
         }

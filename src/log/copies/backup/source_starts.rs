@@ -1,6 +1,9 @@
 //! The file `logs/source-starts`, in which a backup notes where its source's logs begin, if it still has older records.
 //!
-//! The file only informs a restore. Nothing is hidden or removed because of it, so a damaged line is skipped, and the
+//! It also has the start that a run has given each copy, unless that is 0. That tells a copy which was begun or pruned
+//! late from one that a user has truncated.
+//!
+//! The file only informs. Nothing is hidden or removed because of it, so a damaged line is skipped, and the
 //! next run writes it again. Older versions ignore the file.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +28,8 @@ pub(crate) struct SourceStart {
     /// In a compacted log: where the last gap in the copy begins, or else 0. The missing records may have deleted keys
     /// that the copy has below this offset.
     pub(crate) gap_start: Offset,
+    /// Where the copy began when a run last found that it lacks nothing at its start.
+    begun_at: Offset,
 }
 
 type SourceStarts = BTreeMap<LogId, SourceStart>;
@@ -34,7 +39,12 @@ fn parse_line(line: &str) -> Option<(LogId, SourceStart)> {
     let id = LogId::parse(words.next()?)?;
     let offset = words.next()?.parse().ok()?;
     let gap_start = words.next()?.parse().ok()?;
-    Some((id, SourceStart { offset, gap_start }))
+    let begun_at = words.next().and_then(|word| word.parse().ok()).unwrap_or_default();
+    Some((id, SourceStart { offset, gap_start, begun_at }))
+}
+
+fn line_of(id: LogId, start: &SourceStart) -> String {
+    format!("{id} {} {} {}\n", start.offset, start.gap_start, start.begun_at)
 }
 
 fn load(folder: &LogsFolder) -> Result<SourceStarts, LogError> {
@@ -83,8 +93,28 @@ impl BackupDir {
     /// Notes that the copy of a compacted log goes on after a gap, before it does so.
     pub(crate) fn note_gap(&self, id: LogId, gap: Range<Offset>) -> Result<(), LogError> {
         self.change_source_starts(|noted| {
-            noted.insert(id, SourceStart { offset: gap.end, gap_start: gap.start });
+            let start = noted.entry(id).or_default();
+            start.offset = gap.end;
+            start.gap_start = gap.start;
         })
+    }
+
+    /// Notes where runs have begun these copies, or up to where they have pruned them.
+    pub(crate) fn note_beginnings(&self, starts: &[(LogId, Offset)]) -> Result<(), LogError> {
+        if starts.is_empty() {
+            return Ok(());
+        }
+        self.change_source_starts(|noted| {
+            for (id, offset) in starts {
+                noted.entry(*id).or_default().begun_at = *offset;
+            }
+        })
+    }
+
+    /// The start that was last noted for a copy, or else 0.
+    pub(crate) fn begun_at(&self, id: LogId) -> Result<Offset, LogError> {
+        let noted = load(&self.logs.catalog().file.folder)?;
+        Ok(noted.get(&id).map_or(Offset(0), |start| start.begun_at))
     }
 
     /// Replaces the file atomically and durably, unless nothing changes.
@@ -93,7 +123,7 @@ impl BackupDir {
         let old = load(folder)?;
         let mut new = old.clone();
         change(&mut new);
-        new.retain(|_, start| start.offset > Offset(0));
+        new.retain(|_, start| start.offset.max(start.begun_at) > Offset(0));
         if new == old {
             return Ok(());
         }
@@ -101,7 +131,7 @@ impl BackupDir {
         // A log that was set aside still has its folder, and keeps its note.
         let kept = BTreeSet::from_iter(folder.list()?.into_iter().map(|(id, _)| id));
         new.retain(|id, _| *id == LogId::default() || kept.contains(id));
-        let lines = new.iter().map(|(id, it)| format!("{id} {} {}\n", it.offset, it.gap_start));
+        let lines = new.iter().map(|(id, start)| line_of(*id, start));
         write_notes(folder, FILE, lines)
     }
 }
@@ -146,6 +176,8 @@ impl CatalogReader {
 
     /// The notes of a backup, by the ids of its logs.
     pub(crate) fn source_starts(&self) -> Result<BTreeMap<LogId, SourceStart>, LogError> {
-        load(&self.file.folder)
+        let mut starts = load(&self.file.folder)?;
+        starts.retain(|_, start| start.offset > Offset(0));
+        Ok(starts)
     }
 }

@@ -6,19 +6,23 @@
 use super::LogSet;
 use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::types::{LogError, LogId, LogName, Offset};
-use crate::log::catalog::{Change, LogEntry, TopicChange};
+use crate::log::catalog::{Change, LogEntry, TopicAction, TopicChange};
 
 impl LogSet {
     /// Changes a topic durably. Other processes may use the directory meanwhile, but none may write a log to delete.
     pub(crate) fn change_topic(&self, change: &TopicChange) -> Result<(), LogError> {
         // Locking creates the folder `logs/`, which a rejected change must not.
         self.plan(change)?;
-        let changed = self.change_topic_locked(change);
+        let changed = self.change_topic_locked(change).map(|plan| {
+            if matches!(change.action, TopicAction::Delete) && self.notes_deletions() {
+                self.note_deletions(&plan);
+            }
+        });
         changed.and(self.remove_deleted(&[]))
     }
 
     /// Holds the catalog's lock throughout, so that no other process takes the marks for those of deleted logs.
-    fn change_topic_locked(&self, change: &TopicChange) -> Result<(), LogError> {
+    fn change_topic_locked(&self, change: &TopicChange) -> Result<Vec<Change>, LogError> {
         let mut transaction = self.file().begin()?;
         let plan = transaction.catalog().plan(change, self.max_logs)?;
         let mut writer_locks = Vec::new();
@@ -27,7 +31,8 @@ impl LogSet {
                 writer_locks.push(self.exclude_writer(name, *id)?);
             }
         }
-        self.execute(&plan, |change| transaction.commit(&change))
+        self.execute(&plan, |change| transaction.commit(&change))?;
+        Ok(plan)
     }
 
     /// The changes of logs that a change of a topic consists of now.

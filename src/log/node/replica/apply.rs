@@ -204,6 +204,10 @@ impl Replica {
                 self.state().change(|catalog| catalog.put_definition(name, definition.clone()));
             }
             Command::Delete => {
+                // The entry is committed, so the deletion is durable. Only a user deletes a log that isn't staged.
+                if !self.catalog().is_staged(name, id) {
+                    self.folder.note_deleted(&[id]);
+                }
                 let mut state = self.state();
                 log.mark_deleted();
                 state.change(|catalog| catalog.remove_stored(name, id));

@@ -27,6 +27,8 @@ pub(crate) enum FrameForm {
     /// Like `WholeBatches`, but batches of lz4 and snappy are expanded, so that the copy takes less space.
     /// Version 0.1.7 asks for this form, and rejects the other.
     CompactBatches,
+    /// `WholeBatches` in a pack, and `CompactBatches` in a plain segment, whose batches a server may yet rewrite.
+    BatchesOfPacks,
 }
 
 impl FrameForm {
@@ -148,6 +150,8 @@ impl Frames {
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
         frames.segment = Some(pinned.offsets.start);
 
+        let is_packed_whole = form == FrameForm::BatchesOfPacks && pinned.is_pack;
+        let form = if is_packed_whole { FrameForm::WholeBatches } else { form };
         let filled = frames.fill(scan, range.end.min(pinned.offsets.end), form, collector);
         scan.unpin();
 

@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
+use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -14,7 +15,7 @@ use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogReader,
-    LogSettings, Release, TopicChange, overlap_syncs,
+    LogSettings, Release, TopicAction, TopicChange, overlap_syncs,
 };
 use crate::service::standalone::local::slot::{Slot, SlotOwner};
 use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};
@@ -140,13 +141,20 @@ impl Slots {
         self.commit(change.clone())?;
         if let Change::Delete { name, id } = &change {
             tracing::info!(log = name.as_str(), %id, "a log was deleted");
+            self.directory.logs.note_deletions(slice::from_ref(&change));
         }
         self.finish(&[change])
     }
 
     /// Changes all logs of a topic durably, or none.
     pub(super) fn alter_topic(&self, change: &TopicChange) -> Result<(), LogError> {
-        self.execute(&self.directory.logs.plan(change)?)
+        let plan = self.directory.logs.plan(change)?;
+        if !matches!(change.action, TopicAction::Delete) {
+            return self.execute(&plan);
+        }
+        self.commit(Change::All(plan.clone()))?;
+        self.directory.logs.note_deletions(&plan);
+        self.finish(&plan)
     }
 
     /// Applies changes of logs durably: all or none.
@@ -302,6 +310,10 @@ impl LogTable for Slots {
             faults.extend(slot.if_open(Log::scrub_outcomes).transpose()?.flatten());
         }
         Ok(faults)
+    }
+
+    fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
+        self.directory.logs.catalog().deleted_among(ids)
     }
 
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {
