@@ -126,7 +126,10 @@ impl AttemptFailure {
 
 /// Whether an error code means that one node can't serve calls, while others might.
 pub(super) fn is_node_unavailable(code: &str) -> bool {
-    matches!(code, "starting" | "closed" | "catching_up" | NO_LEADER | TAKES_NO_PART)
+    matches!(
+        code,
+        "starting" | "closed" | "catching_up" | "access_unconfirmed" | NO_LEADER | TAKES_NO_PART
+    )
 }
 
 /// Whether this code means that the server did nothing.

@@ -2,7 +2,7 @@
 
 mod needs;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -39,6 +39,16 @@ pub(crate) struct Attempt<'a> {
     pub(crate) action: Option<Action>,
     /// The user that the caller claims to be.
     pub(crate) user: Option<&'a str>,
+}
+
+/// What the server's log says about a denial, beside the subject and its request.
+#[derive(Clone, Copy, Default)]
+struct DenialDetails<'a> {
+    client: Option<IpAddr>,
+    /// The operations for which stored rules would have allowed the request.
+    operations: Option<&'a str>,
+    /// The stored rule that denies one of those operations.
+    deny_rule: Option<&'a str>,
 }
 
 /// The configuration of a [`Guard`].
@@ -210,7 +220,7 @@ impl Guard {
         let attempt = Attempt { action: Some(action), ..Attempt::default() };
         let subject = self.require_known_for(credentials, attempt)?;
         self.authorize(&subject, action)
-            .map_err(|_| self.denied(&subject, &self.log_name, action, None))?;
+            .map_err(|_| self.denied(&subject, &self.log_name, action, DenialDetails::default()))?;
         Ok(subject)
     }
 
@@ -265,7 +275,7 @@ impl Guard {
     pub fn require_still(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
         self.require_unexpired(subject, action)?;
         self.authorize(subject, action)
-            .map_err(|_| self.denied(subject, &self.log_name, action, None))
+            .map_err(|_| self.denied(subject, &self.log_name, action, DenialDetails::default()))
     }
 
     fn require_unexpired(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
@@ -326,19 +336,21 @@ impl Guard {
         if is_allowed { Ok(()) } else { Err(Denied) }
     }
 
-    /// Counts and logs a denial. `operations` are those for which stored rules would have allowed the request.
+    /// Counts and logs a denial.
     fn denied(
         &self,
         subject: &Subject,
         log: &str,
         action: Action,
-        operations: Option<&str>,
+        details: DenialDetails<'_>,
     ) -> Refusal {
         self.n_denied.fetch_add(1, Ordering::Relaxed);
         // Anyone can be anonymous, and must not be able to flood the log.
         if subject.name() != Some(ANONYMOUS) || self.warnings.admit(ANONYMOUS).is_some() {
             let log = (log != self.log_name).then_some(log);
-            tracing::warn!(%subject, %action, log, operations, "permission denied");
+            let DenialDetails { client, operations, deny_rule } = details;
+            let client = client.map(|address| tracing::field::display(address.to_canonical()));
+            tracing::warn!(%subject, %action, log, operations, deny_rule, client, "permission denied");
         }
         Denied.into()
     }

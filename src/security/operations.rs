@@ -71,15 +71,35 @@ impl Operations {
         identity: &Identity,
         on: Resource<'_>,
     ) -> bool {
-        let (operations, on) = match self {
-            Operations::Own(operations) => (operations, on),
-            Operations::Cluster(operations) => (operations, Resource::Cluster),
-        };
+        let (operations, on) = self.with_resource(on);
         operations.iter().all(|&operation| {
             let decide = || allow(&rules_of(access, identity, on), operation);
             let Resource::Log(log) = on else { return decide() };
             identity.verdicts.get_or_decide(access, log.topic(), operation, decide)
         })
+    }
+
+    /// A rule that denies the caller one of these operations, whatever other rules allow.
+    pub(super) fn deny_rule<'a>(
+        self,
+        access: &'a StoredAccess,
+        identity: &Identity,
+        on: Resource<'_>,
+    ) -> Option<&'a AclRule> {
+        let (operations, on) = self.with_resource(on);
+        rules_of(access, identity, on).into_iter().find(|rule| {
+            let names_one =
+                rule.operation == Operation::All || operations.contains(&rule.operation);
+            rule.permission == Permission::Deny && names_one
+        })
+    }
+
+    /// The operations, and the resource on which they are needed in a request for `own`.
+    const fn with_resource(self, own: Resource<'_>) -> (&'static [Operation], Resource<'_>) {
+        match self {
+            Operations::Own(operations) => (operations, own),
+            Operations::Cluster(operations) => (operations, Resource::Cluster),
+        }
     }
 
     /// Names the operations for a denial. `object` describes the resource of the request.
@@ -111,7 +131,7 @@ fn rules_of<'a>(
 
     let mut rules = of_user(subject);
     // What is allowed to such a principal is meant for a certificate, or for clients without a login.
-    if is_reserved(subject) {
+    if is_certificate_name(subject) || subject == KAFKA_ANONYMOUS {
         rules.retain(|rule| is_deny(rule));
     }
     if subject == ANONYMOUS {
@@ -129,14 +149,15 @@ fn rules_of<'a>(
     rules
 }
 
-fn is_reserved(name: &str) -> bool {
-    name.contains('=') || name == KAFKA_ANONYMOUS
+/// Whether the name in a principal stands for a certificate's whole name. The padding of base64 doesn't make it one.
+pub(crate) fn is_certificate_name(name: &str) -> bool {
+    name.trim_end_matches('=').contains('=')
 }
 
 /// Checks the name of a user that is to be stored. Only stored rules apply to it, so one has to be able to name it.
 pub(crate) fn check_stored_name(name: &str) -> Result<(), String> {
     check_user_name(name)?;
-    if is_reserved(name) {
+    if name.contains('=') || name == KAFKA_ANONYMOUS {
         return Err(format!(
             "a stored user's name can't contain `=` or be {KAFKA_ANONYMOUS}, because rules for such names allow only \
              certificates and clients without a login"

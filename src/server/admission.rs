@@ -17,7 +17,7 @@ use super::lease::{Lease, LeasedBody, RECHECK_INTERVAL, RejectionTrailers};
 use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogName, SettingsChange};
 use crate::security::{
     ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Identity, Login,
-    LoginError, Resource, Session, Subject, Users, bearer_token,
+    LoginError, Resource, Session, Stored, Subject, Users, bearer_token,
 };
 use crate::service::audit::Actor;
 use crate::service::{GroupAccess, Logs, ServiceError};
@@ -134,6 +134,11 @@ impl Admission {
     /// Whether the server runs with `--stored-access`.
     pub(super) fn has_stored_access(&self) -> bool {
         self.guard.as_ref().is_some_and(|guard| guard.access_trust().is_some())
+    }
+
+    /// Whether the server has `--stored-access`, but can't confirm that what it has stored is current.
+    pub(super) fn lacks_trust(&self) -> bool {
+        self.guard.as_ref().is_some_and(|guard| matches!(guard.stored(), Stored::Untrusted))
     }
 
     /// Checks the credentials of a request, and its caller's permission on the log that it names; `None` names the
@@ -511,6 +516,11 @@ impl Caller {
         let has = |needs: &[Need]| needs.iter().all(|need| self.surely_may(log, *need));
         let allowed = PERMISSIONS.into_iter().filter(|(_, needs)| has(needs));
         allowed.map(|(action, _)| action.to_string()).collect()
+    }
+
+    /// Whether the caller may read a log but not use its cursors, which no stored rule can allow.
+    pub(super) fn lacks_cursors(&self, log: &LogName) -> bool {
+        self.surely_may(log, Need::Read) && !self.may_by_file(log, Need::InFile(Action::Consume))
     }
 
     /// The permission to renew while the caller sends.

@@ -38,6 +38,11 @@ pub(crate) struct TopicDocument {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "program", schema(value_type = Vec<String>, required = true))]
     permissions: Option<Vec<String>>,
+    /// Present and true if only stored rules let the caller read the topic, since those don't cover cursors.
+    /// Left out in a list of topics.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "program", schema(required = false))]
+    pub(crate) cursors_denied: bool,
     /// A hole, logs with other settings than the first, or logs that fail; `null` if all is well.
     problem: Option<String>,
     /// All logs by partition, also the hidden ones. Left out in a list of topics.
@@ -93,6 +98,7 @@ impl TopicDocument {
             kafka_settings: texts.collect(),
             compression: None,
             permissions,
+            cursors_denied: false,
             problem: topic.problem(),
             logs: None,
         }

@@ -136,10 +136,12 @@ pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> any
     let mut source = SampleSource::open(&target, context, &args.auth)?;
     let first = source.sample();
     let mut view = View::new(target, context.scope.clone(), args.interval);
-    // If the first sample fails, that is an error, unless the log is just being opened. Later failures are shown, since
+    // If the first sample fails, that is an error, unless the server is just starting. Later failures are shown, since
     // the server may come back.
     view.take(match first {
-        Err(failure) if failure.code != STARTING => return Err(failure.into()),
+        Err(failure) if ![STARTING, "access_unconfirmed"].contains(&&*failure.code) => {
+            return Err(failure.into());
+        }
         first => first,
     });
 

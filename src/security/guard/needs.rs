@@ -5,7 +5,7 @@
 
 use std::sync::atomic::Ordering;
 
-use super::Guard;
+use super::{DenialDetails, Guard};
 use crate::security::access_error::{AccessError, CredentialKind, quoted};
 use crate::security::identity::Identity;
 use crate::security::need::{Need, Resource};
@@ -74,9 +74,21 @@ impl Guard {
         let object = on.object(&self.log_name);
         let quoted = quoted(&object);
         let ways = if self.access_trust().is_some() { ways_to_meet(need, on) } else { &[] };
+        let deny_rule = match self.stored() {
+            Stored::Trusted(access) => {
+                let rule = ways.iter().find_map(|it| it.deny_rule(&access, identity, on));
+                rule.map(ToString::to_string)
+            }
+            Stored::Untrusted | Stored::Off => None,
+        };
         let ways = Vec::from_iter(ways.iter().map(|operations| operations.describe(&quoted)));
         let operations = (!ways.is_empty()).then(|| ways.join(", or "));
-        self.denied(&identity.subject, &object, action, operations.as_deref());
+        let details = DenialDetails {
+            client: identity.host,
+            operations: operations.as_deref(),
+            deny_rule: deny_rule.as_deref(),
+        };
+        self.denied(&identity.subject, &object, action, details);
 
         let in_file = format!("the permission `{action}` on {quoted}");
         let needed = match (operations, identity.is_stored) {

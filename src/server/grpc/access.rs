@@ -1,13 +1,17 @@
 //! The one table of methods, and who may call them. A method that isn't in it can't be called; a test checks that all
 //! of ours are.
 
+use std::collections::HashMap;
+use std::time::Duration;
+
 use hyper::HeaderMap;
 use hyper::header::HeaderValue;
 use tonic::{Code, Status};
+use tonic_types::StatusExt;
 
-use super::status::with_code;
 use crate::security::AccessError;
 use crate::server::admission::{Access, Action, Need};
+use crate::wire::status::details;
 
 /// The access to each method, by its path.
 pub(super) const METHODS: [(&str, Access); 58] = [
@@ -88,7 +92,12 @@ pub(super) fn status(refusal: &AccessError) -> Status {
         // Error `access_unconfirmed`: as over HTTP.
         AccessError::Untrusted => (Code::Unavailable, "access_unconfirmed"),
     };
-    with_code(code, name, &refusal.to_string(), refusal.hint())
+    let message = refusal.to_string();
+    let mut details = details(name, HashMap::new(), &message, refusal.hint());
+    if matches!(refusal, AccessError::Untrusted) {
+        details.set_retry_info(Some(Duration::from_secs(1)));
+    }
+    Status::with_error_details(code, message, details)
 }
 
 /// The trailers of a stream whose caller has lost the permission to read it.

@@ -157,6 +157,13 @@ impl Broker {
         &self.metrics[api.map_or(ApiKey::ALL.len(), |api| api as usize)]
     }
 
+    /// Whether the stored users will count only later: after the start, or once this node has a quorum. A standalone
+    /// server with a damaged catalog waits for nothing, and must let the users of its file log in.
+    pub(super) fn awaits_stored_access(&self) -> bool {
+        self.admission.lacks_trust()
+            && self.logs.set().ok().is_none_or(|set| set.backend.is_replicated())
+    }
+
     /// Returns the cluster protocol of the oldest node, which decides the versions of Kafka's APIs that are offered. If
     /// a newer node offered more, a client that moves to an older node would fail the requests that it has already
     /// encoded. A server with `--compatible-with` counts as one of that release.

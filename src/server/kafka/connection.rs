@@ -348,6 +348,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         let mut is_last = false;
         match request {
             Request::ApiVersions(software) => self.offer_versions(&software, &mut out),
+            // Some clients take a connection that closes later in a login for a wrong password, and give up for good.
+            Request::SaslHandshake { .. } if self.broker.awaits_stored_access() => {
+                return Err(unavailable(self.broker, &self.header));
+            }
             Request::SaslHandshake { mechanism } => self.login.handshake(&mechanism, &mut out),
             Request::SaslAuthenticate(message) => {
                 let reply = self.authenticate(&message).await?;

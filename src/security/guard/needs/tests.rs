@@ -112,6 +112,16 @@ fn no_login_can_pass_for_a_certificate_or_for_anonymous() {
 }
 
 #[test]
+fn a_rule_allows_a_subject_that_has_equals_signs_only_at_its_end() {
+    for (subject, is_allowed) in
+        [("YQ==", true), ("YWI=", true), ("a=b", false), ("CN=YQ==", false)]
+    {
+        let guard = with_rules(&[&format!("ALLOW READ TOPIC t User:{subject} *")]);
+        assert_eq!(may(&guard, &caller(subject), "t", Need::Read), is_allowed, "{subject}");
+    }
+}
+
+#[test]
 fn a_rule_with_a_host_is_for_that_address() {
     let guard =
         with_rules(&["ALLOW ALL TOPIC t User:ada 127.0.0.1", "DENY WRITE TOPIC t User:ada ::1"]);

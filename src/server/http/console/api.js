@@ -8,7 +8,9 @@ import { hex } from "./format.js";
  * @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, append_offset: bigint, bytes: number,
  *   segments: number}} Extent
  */
-/** @typedef {{settings: Settings, waiting_retention?: Settings, permissions: string[]}} Access */
+/**
+ * @typedef {{settings: Settings, waiting_retention?: Settings, permissions: string[], cursors_denied?: boolean}} Access
+ */
 /** @typedef {Extent & Access & {log_id: string, partition?: number, removed?: number}} Partition */
 /** @typedef {Partition & {problem: string | null}} ListedLog */
 /**

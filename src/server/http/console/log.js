@@ -43,7 +43,7 @@ export async function logView(name, parameters, signal) {
       : card(settingsTable(log), row(link(topicLink(topic, { tab: "settings" }), "Change them for the topic")));
   const views = {
     Records: () => new RecordsView(source, parameters, signal).element,
-    Cursors: () => cursorsView(log, signal),
+    Cursors: !log.cursors_denied && (() => cursorsView(log, signal)),
     Settings: settings,
   };
   const append = log.permissions.includes("produce") && button("Append", () => appendToLog(log), "primary");

@@ -38,7 +38,7 @@ export async function topicView(name, parameters, signal) {
     Records: mayConsume && (() => new RecordsView(source, parameters, signal).element),
     Partitions: () => polled(card(partitionsTable(topic)), signal, async () => [partitionsTable(await read())]),
     Groups: mayConsume && (() => groupsView(name, signal)),
-    Cursors: mayConsume && logs.length === 1 && (() => cursorsView(logs[0], signal)),
+    Cursors: mayConsume && !topic.cursors_denied && logs.length === 1 && (() => cursorsView(logs[0], signal)),
     Settings: () => settingsView(topic),
   };
   const append = permissions.includes("produce") && button("Append", () => appendToTopic(topic), "primary");

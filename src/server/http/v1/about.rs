@@ -30,6 +30,10 @@ pub(in crate::server::http) struct About {
     waiting_retention: Option<WaitingRetention>,
     /// The caller's permissions on the log: `produce`, `consume`, `admin`.
     permissions: Vec<String>,
+    /// Present and true if only stored rules let the caller read the log, since those don't cover cursors.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    cursors_denied: bool,
     /// The offset of the oldest record that is still kept.
     lowest_offset: u64,
     /// The first offset on the server's disk. Left out unless older records are only in its bucket.
@@ -137,6 +141,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         settings: settings.into(),
         waiting_retention: waiting_retention.map(Into::into),
         permissions: context.caller.permissions(context.name()),
+        cursors_denied: context.caller.lacks_cursors(context.name()),
         lowest_offset: info.lowest.0,
         first_local_offset: Some(log.first_readable().0).filter(|first| *first > info.lowest.0),
         next_offset: info.next.0,

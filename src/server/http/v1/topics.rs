@@ -31,7 +31,9 @@ pub(in crate::server::http) struct Topics {
 }
 
 fn whole(topic: &TopicSummary, caller: &Caller) -> Result<Response, ServiceError> {
-    document(&TopicDocument::whole(topic, Some(caller.permissions(&topic.name))))
+    let mut whole = TopicDocument::whole(topic, Some(caller.permissions(&topic.name)));
+    whole.cursors_denied = caller.lacks_cursors(&topic.name);
+    document(&whole)
 }
 
 /// List the topics

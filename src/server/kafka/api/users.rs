@@ -117,8 +117,7 @@ fn user_change(call: &Call<'_>, entry: &CredentialChange) -> Result<UserChange, 
         code::UNSUPPORTED_SASL_MECHANISM.because("use SCRAM-SHA-256 or SCRAM-SHA-512")
     })?;
     if entry.new.is_some() && call.broker.admission.users().is_some_and(|users| users.has(name)) {
-        let reason =
-            "the server's users file has this name: choose another, or use `proglog users add`";
+        let reason = "the server's users file has this name: choose another, or change that file with --users-file";
         return Err(code::UNACCEPTABLE_CREDENTIAL.because(reason));
     }
 
