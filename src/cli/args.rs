@@ -408,6 +408,11 @@ mod tests {
                 let is_new_password = long == "password-file"
                     && command.get_name() == "add"
                     && command.get_arguments().any(|arg| arg.get_long() == Some("users-file"));
+                // A variable mustn't widen or narrow an ACL rule.
+                let describes_rule = ["add", "remove", "list"].contains(&command.get_name())
+                    && command.get_arguments().any(|arg| arg.get_long() == Some("kafka"))
+                    && ["topic", "transactional-id", "operation", "host", "principal"]
+                        .contains(&long);
                 // `--sort` has none, since topics and groups are sorted by different columns.
                 // Nor has `backup --kafka`, which mustn't give the other backups of a machine another source.
                 // A variable mustn't make `read` move a group.
@@ -425,6 +430,7 @@ mod tests {
                     || is_for_rotation
                     || long == "sort"
                     || is_new_password
+                    || describes_rule
                     || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)
                 {
                     assert_eq!(arg.get_env(), None, "{} --{long}", command.get_name());

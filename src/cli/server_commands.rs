@@ -83,6 +83,14 @@ impl ServerCommand {
                 args.settings = Settings::of(&command(), matches, file);
             }
         }
+        if let ServerCommand::Users(args) = self {
+            args.login_mut().typed = TypedFlags::of(matches);
+        }
+        if let ServerCommand::Acl(args) = self
+            && let Some(login) = args.login_mut()
+        {
+            login.typed = TypedFlags::of(matches);
+        }
         if let ServerCommand::Dev(args) = self {
             args.has_dir = matches.value_source("dir") == Some(ValueSource::CommandLine);
         }

@@ -51,7 +51,7 @@ pub use guard::{Guard, GuardConfig};
 pub(crate) use identity::Identity;
 pub(crate) use login::Login;
 pub(crate) use need::{Need, Resource};
-pub(crate) use operations::check_stored_name;
+pub(crate) use operations::{check_stored_name, is_certificate_name};
 pub use reload::Reload;
 pub(crate) use reload::reload_every;
 pub(crate) use secret::read_shared_secret;
@@ -62,7 +62,7 @@ pub(crate) use token::ProviderKeys;
 pub use token::{DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, TokenConfig, Verifier};
 pub(crate) use users::{
     LoginError, MAX_PASSWORD_BYTES, Password, ScramClient, ScramExchange, Session, new_credential,
-    new_user, random, read_users_file,
+    new_salted_password, new_user, random, read_users_file,
 };
 pub use users::{PasswordError, Users, UsersError};
 pub(crate) use warning_limit::WarningLimit;

@@ -1,8 +1,12 @@
-//! `proglog acl`: evaluates an ACL without a server, and moves stored rules.
+//! `proglog acl`: evaluates an ACL without a server, and manages and moves stored rules.
 
 mod broker_args;
+mod change;
+mod differences;
 mod export;
 mod import;
+mod list;
+mod rule_args;
 mod rule_line;
 
 use std::io::Write;
@@ -12,6 +16,7 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
+use crate::cli::parsing::admin_args::AdminArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -22,6 +27,8 @@ use crate::security::{
 
 const EXAMPLES: &str = "\
 Examples:
+  proglog acl add alice --producer --topic orders --kafka log-a:9092 --user root --tls-ca ca.pem
+  proglog acl list --topic orders --kafka log-a:9092 --user root --tls-ca ca.pem
   proglog acl check root '*' produce --acl-policy-file policy.csv
   proglog acl check root mylog admin --acl-policy-file policy.csv --acl-model-file model.conf
   proglog acl export --kafka kafka-1:9092 > acls.jsonl";
@@ -34,7 +41,7 @@ Without --acl-model-file a rule is `p, SUBJECT, LOG, ACTION`, and it allows a re
 equal. A consumer group needs `consume` on `group:NAME`, and a transactional producer `produce` on
 `transaction:ID`.
 
-This reads only the files. They don't apply to stored users, and stored rules may allow more: `acl export` lists those.
+This reads only the files. They don't apply to stored users, and stored rules may allow more: `acl list` shows those.
 
 Exit codes: 0 allowed, 1 denied, 2 the model or the policy is invalid.
 
@@ -42,7 +49,7 @@ Examples:
   proglog acl check root '*' produce --acl-policy-file policy.csv
   proglog acl check root mylog admin --acl-policy-file policy.csv && echo yes";
 
-/// Check an access control list (ACL), or export and import rules
+/// Manage stored ACL rules, or check a policy file
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct AclArgs {
@@ -52,6 +59,9 @@ pub(crate) struct AclArgs {
 
 #[derive(Subcommand, Clone, Debug)]
 enum AclCommand {
+    Add(change::AddArgs),
+    Remove(change::RemoveArgs),
+    List(list::ListArgs),
     Check(CheckArgs),
     Export(export::ExportArgs),
     Import(import::ImportArgs),
@@ -97,8 +107,23 @@ struct CheckArgs {
     files: AclFileArgs,
 }
 
+impl AclArgs {
+    /// `export` and `import` have no such login, so that the one for proglog never reaches the Kafka of a move.
+    pub(crate) const fn login_mut(&mut self) -> Option<&mut AdminArgs> {
+        match &mut self.command {
+            AclCommand::Add(args) => Some(&mut args.server.login),
+            AclCommand::Remove(args) => Some(&mut args.server.login),
+            AclCommand::List(args) => Some(&mut args.server.login),
+            AclCommand::Check(_) | AclCommand::Export(_) | AclCommand::Import(_) => None,
+        }
+    }
+}
+
 pub(crate) fn run(args: AclArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     match args.command {
+        AclCommand::Add(args) => change::add(&args, context, out),
+        AclCommand::Remove(args) => change::remove(&args, context, out),
+        AclCommand::List(args) => list::run(&args, context, out),
         AclCommand::Check(args) => check(args, context, out),
         AclCommand::Export(args) => export::run(&args, context, out),
         AclCommand::Import(args) => import::run(&args, context, out),

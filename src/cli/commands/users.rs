@@ -1,14 +1,16 @@
-//! `proglog users`: adds, removes and lists the users of a server, in the file that `serve --users-file` names.
+//! `proglog users`: adds, removes and lists users: those in the file that `serve --users-file` names, or stored ones.
 
 mod edit;
 mod password_input;
+mod stored;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Subcommand};
+use clap::{Arg, Args, Subcommand};
 use serde_json::json;
 
+use crate::cli::parsing::admin_args::{Admin, AdminArgs};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -18,20 +20,29 @@ use crate::security::{new_user, random};
 use crate::text::printable::printable;
 
 const DETAILS: &str = "\
-The file has a line for each user, with salted SCRAM credentials and never the password. A running server
-applies a change within a second. In a cluster, give each node a copy of the same file.
+With --kafka, these commands manage the users that a server with --stored-access stores for its whole cluster, or the
+SCRAM users of Apache Kafka. They need `admin` on `*` in the policy file, or a rule for `Alter` on the cluster.
+
+With --users-file, they edit that file. It has a line for each user, with salted SCRAM credentials and never the
+password. A running server applies a change within a second. In a cluster, give each node a copy of the same file.
+A name in the file hides the stored user of that name.
 
 Examples:
+  proglog users add alice --kafka log-a:9092 --user root --tls-ca ca.pem
   proglog users add alice --users-file users
   proglog users list --users-file users
   proglog users remove alice --users-file users";
 
 const ADD_DETAILS: &str = "\
-Asks for the password on a terminal, and otherwise reads it from standard input. Creates the file if it
-doesn't exist. A new password ends the user's connections and streams. PROGLOG_PASSWORD and
-PROGLOG_PASSWORD_FILE are ignored here, because they hold your own password for --user.
+Asks for the new password on a terminal, and otherwise reads it from standard input. PROGLOG_PASSWORD and
+PROGLOG_PASSWORD_FILE hold your own password for --user, and never become the new one.
+
+With --kafka, it sets the password for SCRAM-SHA-256 and SCRAM-SHA-512, and needs TLS except on loopback. The user's
+connections stay open. With --users-file, it creates a missing file, and a new password ends the user's connections
+and streams.
 
 Examples:
+  PROGLOG_PASSWORD_FILE=root.password proglog users add alice --kafka log-a:9092 --user root --tls-ca ca.pem
   proglog users add alice --users-file users
   proglog users add alice --users-file users --password-file alice.password
   printenv NEW_PASSWORD | proglog users add alice --users-file users";
@@ -47,27 +58,27 @@ pub(crate) struct UsersArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum UsersCommand {
     /// Add a user, or change a user's password
-    #[command(after_long_help = ADD_DETAILS)]
-    Add {
-        #[command(flatten)]
-        user: UserArgs,
-
-        /// A file with the new password, readable only by its owner [default: a prompt, or standard input]
-        // PROGLOG_PASSWORD_FILE names the caller's own password, which a new user must not get by accident.
-        #[arg(long, value_name = "FILE")]
-        password_file: Option<PathBuf>,
-    },
+    #[command(after_long_help = ADD_DETAILS, mut_arg("password_file", for_new_password))]
+    Add(UserArgs),
     /// Remove a user, which ends that user's connections and streams
     Remove(UserArgs),
     /// List the names of the users
-    List(FileArgs),
+    List(PlaceArgs),
 }
 
+/// Where the users are.
 #[derive(Args, Clone, Debug)]
-struct FileArgs {
+struct PlaceArgs {
     /// The file of users, readable only by its owner
     #[arg(long, env = "PROGLOG_USERS_FILE", value_name = "FILE")]
-    users_file: PathBuf,
+    users_file: Option<PathBuf>,
+
+    /// Use the stored users of these Kafka listeners of proglog, or brokers of Apache Kafka: a:9092,b:9092
+    #[arg(long, value_name = "HOST:PORT")]
+    kafka: Option<String>,
+
+    #[command(flatten)]
+    login: AdminArgs,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -80,60 +91,116 @@ struct UserArgs {
     name: String,
 
     #[command(flatten)]
-    file: FileArgs,
+    place: PlaceArgs,
 }
 
-/// Edits or prints the file.
+enum Place {
+    File(PathBuf),
+    Server(Box<Admin>),
+}
+
+/// Makes `--password-file` name the new password. Its variable names the caller's own, which a new user must not get.
+fn for_new_password(arg: Arg) -> Arg {
+    arg.env(None).help("A file with the new password, readable only by its owner [default: a prompt, or standard input]")
+}
+
+impl UsersArgs {
+    pub(crate) const fn login_mut(&mut self) -> &mut AdminArgs {
+        match &mut self.command {
+            UsersCommand::Add(user) | UsersCommand::Remove(user) => &mut user.place.login,
+            UsersCommand::List(place) => &mut place.login,
+        }
+    }
+}
+
+impl PlaceArgs {
+    /// Chooses the file, or logs in at the server. `--kafka` wins over a file that the environment names.
+    fn open(&self, context: &Context) -> Result<Place, Failure> {
+        if let Some(kafka) = &self.kafka {
+            if self.login.typed.has("--users-file") {
+                let message = "--kafka and --users-file both say where the users are";
+                return Err(Failure::usage(message).hint("leave one out"));
+            }
+            return Ok(Place::Server(Box::new(self.login.connect(kafka, context)?)));
+        }
+        if let Some(flag) = self.login.typed_flag() {
+            let hint = "add --kafka with the address of the server's Kafka listener";
+            return Err(Failure::usage(format!("{flag} needs --kafka")).hint(hint));
+        }
+        self.users_file.clone().map(Place::File).ok_or_else(|| {
+            Failure::usage("nothing says where the users are").hint(
+                "add --kafka for a server's stored users, or --users-file for those of a file",
+            )
+        })
+    }
+}
+
+/// Changes or prints the users.
 pub(crate) fn run(
     args: UsersArgs,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let (user, change, sentence) = match &args.command {
-        UsersCommand::Add { user, password_file } => match add(user, password_file.as_deref())? {
-            true => (user, "added", "added the user"),
-            false => (user, "changed", "changed the password of"),
+    let (name, change, sentence) = match args.command {
+        UsersCommand::Add(mut user) => match add(&mut user, context)? {
+            true => (user.name, "added", "added the user"),
+            false => (user.name, "changed", "changed the password of"),
         },
         UsersCommand::Remove(user) => {
-            remove(user)?;
-            (user, "removed", "removed the user")
+            match user.place.open(context)? {
+                Place::File(path) => remove_from_file(&user.name, &path)?,
+                Place::Server(admin) => stored::remove(&admin, &user.name)?,
+            }
+            (user.name, "removed", "removed the user")
         }
-        UsersCommand::List(file) => return list(&file.users_file, context, out),
+        UsersCommand::List(place) => return list(&place, context, out),
     };
-    let sentence = format!("{sentence} {}", printable(&user.name));
-    print_result(out, context.output, &sentence, &json!({"user": user.name, "change": change}))?;
+    let sentence = format!("{sentence} {}", printable(&name));
+    print_result(out, context.output, &sentence, &json!({"user": name, "change": change}))?;
     Ok(Exit::Done)
 }
 
 /// Returns whether the user is new.
-fn add(UserArgs { name, file }: &UserArgs, password_file: Option<&Path>) -> Result<bool, Failure> {
-    let user = new_user(name, &password_input::read(name, password_file)?);
-    edit::create_if_missing(&file.users_file)?;
-    edit::update(&file.users_file, |users| {
+fn add(UserArgs { name, place }: &mut UserArgs, context: &Context) -> Result<bool, Failure> {
+    let password_file = place.login.take_new_password_file();
+    let place = place.open(context)?;
+    let password = password_input::read(name, password_file.as_deref())?;
+    let path = match place {
+        Place::File(path) => path,
+        Place::Server(admin) => return stored::add(&admin, name, &password),
+    };
+
+    let user = new_user(name, &password);
+    edit::create_if_missing(&path)?;
+    edit::update(&path, |users| {
         users.ensure_decoy_key(random());
         Ok(users.set(user))
     })
 }
 
-fn remove(UserArgs { name, file }: &UserArgs) -> Result<(), Failure> {
-    edit::update(&file.users_file, |users| {
+fn remove_from_file(name: &str, path: &Path) -> Result<(), Failure> {
+    edit::update(path, |users| {
         users.remove(name).then_some(()).ok_or_else(|| {
-            let message = format!("{} has no user `{name}`", file.users_file.display());
+            let message = format!("{} has no user `{name}`", path.display());
             Failure::new(Exit::Failed, "no_such_user", message)
-                .hint("`proglog users list` shows the names")
+                .hint("`proglog users list` shows the names; for a stored user, use --kafka")
         })
     })
 }
 
-fn list(path: &Path, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
-    let file = edit::read(path)?;
-    let mut names = Vec::from_iter(file.users().map(|user| user.name.as_str()));
+fn list(place: &PlaceArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    let mut names = match place.open(context)? {
+        Place::File(path) => {
+            Vec::from_iter(edit::read(&path)?.users().map(|user| user.name.clone()))
+        }
+        Place::Server(admin) => admin.client.users().map_err(|error| admin.failed(error))?,
+    };
     names.sort_unstable();
     for name in names {
         if context.is_json() {
             print_json(out, &json!({"user": name}))?;
         } else {
-            writeln!(out, "{}", printable(name))?;
+            writeln!(out, "{}", printable(&name))?;
         }
     }
     out.flush()?;

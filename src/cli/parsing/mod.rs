@@ -2,7 +2,7 @@
 //!
 //! - Shared flags: `log_args`, `server_args`, `log_target` (directory or server), `local_time`, `flag_requirements`,
 //!   `name_pattern`, `partition_args`. `typed_flags` finds those that have no effect, and `place_flags` those that hints
-//!   repeat.
+//!   repeat. `admin_args` is the login for stored users and rules.
 //! - `settings` merges the command line, the environment and the configuration file.
 //! - Usage errors: `usage_error`, `guesses` (suggestions), `partition_hints` (wrong names of partitions), `missing`
 //!   (features that this build lacks). `server_hints` leads from a directory to its server.
@@ -26,6 +26,8 @@ pub(super) mod short_help;
 pub(super) mod typed_flags;
 pub(super) mod usage_error;
 
+#[cfg(feature = "program")]
+pub(super) mod admin_args;
 #[cfg(feature = "program")]
 pub(super) mod server_args;
 #[cfg(feature = "program")]

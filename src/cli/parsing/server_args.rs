@@ -16,6 +16,7 @@ use crate::cli::target::Target;
 use crate::client::{ClientConfig, ClientError, FullStatus, RetryConfig, Token};
 use crate::log::LogName;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
+use crate::security::{Password, PasswordError};
 use crate::text::time::parse_duration;
 use crate::text::values::parse_positive;
 
@@ -137,7 +138,11 @@ impl AuthArgs {
         let has_file = self.password_file.is_some();
         flag_requirements::check(&[("--password-file", has_file, "--user", self.user.is_some())])?;
         if let Some(user) = &self.user {
-            return self.password(user).map(Some);
+            let token = self.password(
+                |path| Token::password_file(user, path),
+                |text| Token::password(user, text),
+            );
+            return token.map(Some);
         }
         let token = match (&self.token_file, variable("PROGLOG_TOKEN")) {
             (Some(path), _) => Token::file(path),
@@ -147,14 +152,19 @@ impl AuthArgs {
         token.map(Some).map_err(|error| Failure::new(Exit::Usage, "token", error.to_string()))
     }
 
-    fn password(&self, user: &str) -> Result<Token, Failure> {
+    /// Passes the password of `--user` to one of two functions, depending on where it is.
+    fn password<T>(
+        &self,
+        of_file: impl FnOnce(&Path) -> Result<T, PasswordError>,
+        of_text: impl FnOnce(&str) -> Result<T, PasswordError>,
+    ) -> Result<T, Failure> {
         if self.token_file.is_some() {
             let message = "--user and --token-file both say who is calling";
             return Err(Failure::usage(message).hint("leave one out"));
         }
         let password = match (&self.password_file, variable("PROGLOG_PASSWORD")) {
-            (Some(path), _) => Token::password_file(user, path),
-            (None, Some(password)) => Token::password(user, &password),
+            (Some(path), _) => of_file(path),
+            (None, Some(password)) => of_text(&password),
             (None, None) => {
                 let hint = "add --password-file, or set PROGLOG_PASSWORD";
                 return Err(Failure::usage("--user needs a password").hint(hint));
@@ -173,6 +183,42 @@ impl AuthArgs {
     /// The configuration of a client that uses these flags.
     pub(crate) fn config(&self) -> Result<ClientConfig, Failure> {
         Ok(ClientConfig { tls: self.tls()?, token: self.token()?, ..ClientConfig::default() })
+    }
+
+    /// The same TLS and login, for Kafka's protocol.
+    pub(crate) fn for_kafka(&self) -> Result<crate::client::kafka::FlagLogin, Failure> {
+        use crate::client::kafka::{FlagCredentials, FlagLogin};
+
+        let credentials = match &self.user {
+            Some(user) => {
+                let password = self.password(Password::read, Password::new)?;
+                Some(FlagCredentials::Password { user: user.clone(), password })
+            }
+            None => self.token()?.map(FlagCredentials::Bearer),
+        };
+        Ok(FlagLogin { tls: self.tls()?, server_name: self.tls_server_name.clone(), credentials })
+    }
+
+    /// Whether a flag or a variable asks for TLS or a login. A password alone does neither.
+    pub(crate) fn is_given(&self) -> bool {
+        let files = [&self.tls_ca, &self.client_cert, &self.client_key, &self.token_file];
+        files.iter().any(|file| file.is_some())
+            || self.user.is_some()
+            || variable("PROGLOG_TOKEN").is_some()
+    }
+
+    /// Returns the value of `--password-file`, for a command in which that flag names a new password and has no
+    /// variable. The caller's own password then comes only from the environment.
+    pub(crate) fn take_new_password_file(&mut self) -> Option<PathBuf> {
+        let own = std::env::var_os("PROGLOG_PASSWORD_FILE").filter(|it| !it.is_empty());
+        std::mem::replace(&mut self.password_file, own.map(PathBuf::from))
+    }
+
+    /// Whether `--user` is given without any password.
+    pub(crate) fn lacks_password(&self) -> bool {
+        self.user.is_some()
+            && self.password_file.is_none()
+            && variable("PROGLOG_PASSWORD").is_none()
     }
 }
 

@@ -1,12 +1,27 @@
-//! Lists a cluster's ACL rules and users, and adds rules. Each function here makes one attempt.
+//! Lists and changes a cluster's ACL rules and users. Each function here makes one attempt.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
 
 use super::brokers::Brokers;
+use super::config::Address;
 use super::error::{KafkaError, KafkaErrorKind, check_code, unavailable};
-use crate::log::access::AclRule;
+use crate::log::access::{AclRule, ScramMechanism};
+use crate::net::first_success;
+use crate::security::syntax::credential::{ITERATIONS, ScramHash};
+use crate::security::{Password, new_salted_password};
 use crate::wire::kafka::acls::AclBinding;
-use crate::wire::kafka::error_code::{NOT_CONTROLLER, SECURITY_DISABLED};
-use crate::wire::kafka::queries::acls::{CreateAcls, DescribeAcls};
-use crate::wire::kafka::queries::users::DescribeUsers;
+use crate::wire::kafka::error_code::{NOT_CONTROLLER, RESOURCE_NOT_FOUND, SECURITY_DISABLED};
+use crate::wire::kafka::queries::acls::{CreateAcls, DeleteAcls, DescribeAcls};
+use crate::wire::kafka::queries::topics::DescribeBroker;
+use crate::wire::kafka::queries::users::{AlterUser, DescribeUsers};
+use crate::wire::kafka::users::{CredentialChange, SaltedPassword};
+
+const TO_CHANGE: &str = "Alter on the cluster";
+
+/// A broker's settings by name. Kafka hides the values of those that only its plugins know.
+pub(crate) type BrokerSettings = BTreeMap<String, Option<String>>;
 
 pub(super) async fn rules(brokers: &Brokers) -> Result<Vec<AclBinding>, KafkaError> {
     let (_, described) = brokers.ask_any(&DescribeAcls).await?;
@@ -16,17 +31,86 @@ pub(super) async fn rules(brokers: &Brokers) -> Result<Vec<AclBinding>, KafkaErr
 
 pub(super) async fn users(brokers: &Brokers) -> Result<Vec<String>, KafkaError> {
     let (_, (code, names)) = brokers.ask_any(&DescribeUsers).await?;
-    check_code(code, "Describe on the cluster").map(|()| names)
+    check(code, "", "Describe on the cluster").map(|()| names)
 }
 
 /// Adding a rule again changes nothing, so this is safe to repeat.
 pub(super) async fn add_rules(brokers: &Brokers, rules: &[AclRule]) -> Result<(), KafkaError> {
     let (broker, results) = brokers.ask_any(&CreateAcls { rules }).await?;
-    if results.len() != rules.len() {
-        let message = format!("{broker} doesn't report the result of each rule");
+    check_each(&broker, &results, rules.len())
+}
+
+/// Deleting a missing rule changes nothing, so this is safe to repeat.
+pub(super) async fn delete_rules(brokers: &Brokers, rules: &[AclRule]) -> Result<(), KafkaError> {
+    let (broker, results) = brokers.ask_any(&DeleteAcls { rules }).await?;
+    check_each(&broker, &results, rules.len())
+}
+
+/// The change that gives a user this password, or with `None` deletes the user's password.
+pub(super) fn password_change(
+    user: &str,
+    hash: ScramHash,
+    password: Option<&Password>,
+) -> CredentialChange {
+    let mechanism = match hash {
+        ScramHash::Sha256 => ScramMechanism::Sha256,
+        ScramHash::Sha512 => ScramMechanism::Sha512,
+    };
+    let new = password.map(|password| {
+        let (salt, salted) = new_salted_password(hash, password);
+        SaltedPassword {
+            iterations: ITERATIONS.get().cast_signed(),
+            salt: Bytes::copy_from_slice(&salt),
+            hashed: Bytes::copy_from_slice(salted.expose()),
+        }
+    });
+    CredentialChange { user: user.to_owned(), mechanism: mechanism.number(), new }
+}
+
+/// Returns false if the change deletes a credential that doesn't exist.
+pub(super) async fn alter_user(
+    brokers: &Brokers,
+    change: &CredentialChange,
+) -> Result<bool, KafkaError> {
+    let (broker, results) = brokers.ask_any(&AlterUser { change }).await?;
+    if change.new.is_none()
+        && matches!(results[..], [(code, _)] if code == RESOURCE_NOT_FOUND.number)
+    {
+        return Ok(false);
+    }
+    check_each(&broker, &results, 1).map(|()| true)
+}
+
+/// The settings of the first broker that responds. `None` if the cluster is proglog.
+pub(super) async fn broker_settings(
+    brokers: &Brokers,
+) -> Result<Option<BrokerSettings>, KafkaError> {
+    let layout = brokers.layout(Some(&[])).await?;
+    if layout.is_of_proglog() {
+        return Ok(None);
+    }
+    let attempts = layout.brokers.iter().map(|(&id, address)| async move {
+        let described = brokers.ask(address, &DescribeBroker { id }).await?.pop();
+        described.ok_or_else(|| unavailable(format!("{address} doesn't describe itself")))
+    });
+    let described = first_success(attempts.collect()).await.map_err(|errors| {
+        errors.into_iter().next().unwrap_or_else(|| unavailable("no broker is known"))
+    })?;
+    check(described.error, &described.message, "DescribeConfigs on the cluster")?;
+    Ok(Some(described.configs.into_iter().map(|(name, value, _)| (name, value)).collect()))
+}
+
+/// Checks the results of a request that has `n_changes` entries.
+fn check_each(
+    broker: &Address,
+    results: &[(i16, String)],
+    n_changes: usize,
+) -> Result<(), KafkaError> {
+    if results.len() != n_changes {
+        let message = format!("{broker} doesn't report the result of each change");
         return Err(KafkaErrorKind::Protocol.because(message));
     }
-    results.iter().try_for_each(|(code, message)| check(*code, message, "Alter on the cluster"))
+    results.iter().try_for_each(|(code, message)| check(*code, message, TO_CHANGE))
 }
 
 /// Like [`check_code`], but quotes the broker's reason for a rejection.

@@ -14,6 +14,7 @@ use super::error::{KafkaError, unavailable};
 use super::layout::Layout;
 use super::login;
 use super::retries::Retries;
+use super::token_command::Token;
 use crate::locks::Mutex;
 use crate::net::first_success;
 use crate::wire::kafka::queries::Query;
@@ -92,6 +93,12 @@ impl Brokers {
             Some(Sasl::Password(password)) => {
                 let mut connection = connect().await?;
                 let lifetime = login::with_password(&mut connection, password).await?;
+                Ok(Session { connection, renew_at: renewal(lifetime) })
+            }
+            Some(Sasl::FixedToken(bytes)) => {
+                let mut connection = connect().await?;
+                let lifetime =
+                    login::with_token(&mut connection, &Token::fixed(bytes), &[]).await?;
                 Ok(Session { connection, renew_at: renewal(lifetime) })
             }
             Some(Sasl::Token(TokenLogin { command, extensions })) => {

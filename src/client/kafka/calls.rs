@@ -11,6 +11,7 @@ use tokio::sync::mpsc::{self, Receiver};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::access::BrokerSettings;
 use super::brokers::Brokers;
 use super::config::KafkaConfig;
 use super::error::{KafkaError, KafkaErrorKind};
@@ -19,6 +20,8 @@ use super::topics::Each;
 use super::types::{Cluster, Groups, Offsets, PartitionId, PartitionRange, Setting, Topic};
 use super::{access, groups, topics};
 use crate::log::access::AclRule;
+use crate::security::Password;
+use crate::security::syntax::credential::ScramHash;
 use crate::wire::kafka::acls::AclBinding;
 
 /// How often a call looks whether it should stop.
@@ -84,6 +87,39 @@ impl KafkaClient {
     /// Adds ACL rules, in one request.
     pub(crate) fn add_rules(&self, rules: &[AclRule]) -> Result<(), KafkaError> {
         self.call(|| access::add_rules(&self.brokers, rules), |_| Vec::new())
+    }
+
+    /// Deletes exactly these ACL rules, in one request.
+    pub(crate) fn delete_rules(&self, rules: &[AclRule]) -> Result<(), KafkaError> {
+        self.call(|| access::delete_rules(&self.brokers, rules), |_| Vec::new())
+    }
+
+    /// Sets a user's password for one mechanism, which creates a missing user.
+    pub(crate) fn set_password(
+        &self,
+        user: &str,
+        hash: ScramHash,
+        password: &Password,
+    ) -> Result<(), KafkaError> {
+        let change = access::password_change(user, hash, Some(password));
+        self.call(|| access::alter_user(&self.brokers, &change), |_| Vec::new()).map(drop)
+    }
+
+    /// Deletes a user's password for one mechanism. Returns whether the last attempt has found one.
+    pub(crate) fn delete_password(&self, user: &str, hash: ScramHash) -> Result<bool, KafkaError> {
+        let change = access::password_change(user, hash, None);
+        self.call(|| access::alter_user(&self.brokers, &change), |_| Vec::new())
+    }
+
+    /// The settings of one of Kafka's brokers. `None` if the cluster is proglog.
+    pub(crate) fn broker_settings(&self) -> Result<Option<BrokerSettings>, KafkaError> {
+        self.call(|| access::broker_settings(&self.brokers), |_| Vec::new())
+    }
+
+    /// Connects and logs in now, and not only with the first call.
+    pub(crate) fn connected(self) -> Result<KafkaClient, KafkaError> {
+        self.wait_for(self.brokers.contact())??;
+        Ok(self)
     }
 
     /// Begins to read the committed records of these ranges.

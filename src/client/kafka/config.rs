@@ -9,6 +9,7 @@ use super::certificates;
 use super::error::{KafkaError, bad_config};
 use super::properties::{Jaas, Properties};
 use super::token_command::TokenCommand;
+use crate::client::address::is_loopback;
 use crate::net::strip_brackets;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::{Secret, read_shared_secret};
@@ -38,6 +39,10 @@ pub(crate) struct KafkaConfig {
     pub(super) bootstrap: Vec<Address>,
     pub(super) client_id: String,
     pub(super) tls: Option<Arc<rustls::ClientConfig>>,
+    /// The name in the certificates of all brokers, if it isn't the host of each.
+    pub(super) server_name: Option<String>,
+    /// What must not reach another machine without TLS, such as "a password".
+    pub(super) secret: Option<&'static str>,
     pub(super) sasl: Option<Arc<Sasl>>,
 }
 
@@ -52,6 +57,7 @@ pub(super) struct Address {
 pub(super) enum Sasl {
     Password(PasswordLogin),
     Token(TokenLogin),
+    FixedToken(Secret),
 }
 
 #[derive(Debug)]
@@ -83,6 +89,8 @@ impl KafkaConfig {
             bootstrap: addresses(bootstrap.unwrap_or_default())?,
             client_id: "proglog-backup".to_owned(),
             tls: None,
+            server_name: None,
+            secret: None,
             sasl: None,
         };
         if let Some(path) = file {
@@ -95,6 +103,24 @@ impl KafkaConfig {
             return Err(error.hint("name one, as in `--kafka localhost:9092`"));
         }
         Ok(config)
+    }
+
+    /// Refuses to send `secret` to another machine without TLS. That also holds for the brokers that these advertise.
+    pub(crate) fn protect(&mut self, secret: &'static str) -> Result<(), KafkaError> {
+        self.secret = Some(secret);
+        self.bootstrap.iter().try_for_each(|address| self.check_protected(address))
+    }
+
+    pub(super) fn check_protected(&self, address: &Address) -> Result<(), KafkaError> {
+        match self.secret {
+            Some(secret) if self.tls.is_none() && !is_loopback(&address.host) => {
+                let message =
+                    format!("{secret} needs TLS, because {address} isn't a loopback address");
+                Err(bad_config(message)
+                    .hint("set security.protocol=SASL_SSL or SSL in the file of --kafka-config"))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn read(&mut self, path: &Path, token_command: Option<&str>) -> Result<(), KafkaError> {

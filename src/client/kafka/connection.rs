@@ -74,6 +74,9 @@ impl Connection {
                 Some(ApiKey::DescribeAcls | ApiKey::CreateAcls) => {
                     "name a broker of Kafka 2.1 or later, or a proglog that has --stored-access"
                 }
+                Some(ApiKey::DescribeUserScramCredentials | ApiKey::AlterUserScramCredentials) => {
+                    "name a broker of Kafka 2.7 or later, or a proglog that has --stored-access"
+                }
                 _ => "name a broker of Kafka 2.1 or later, and not a controller",
             };
             KafkaErrorKind::Protocol.because(message).hint(hint)
@@ -170,6 +173,7 @@ async fn within<T>(limit: Duration, io: impl Future<Output = io::Result<T>>) -> 
 }
 
 async fn dial(address: &Address, config: &KafkaConfig) -> Result<Box<dyn Transport>, KafkaError> {
+    config.check_protected(address)?;
     let Address { host, port } = address;
     let connected = net::connect(host, *port, |it| within(CONNECT_TIMEOUT, net::tcp(it))).await;
     let stream = connected.map_err(|error| {
@@ -183,7 +187,7 @@ async fn dial(address: &Address, config: &KafkaConfig) -> Result<Box<dyn Transpo
         KafkaErrorKind::Unavailable.because(message).hint(hint)
     })?;
     let Some(tls) = &config.tls else { return Ok(Box::new(stream)) };
-    let name = ServerName::try_from(host.clone());
+    let name = ServerName::try_from(config.server_name.as_ref().unwrap_or(host).clone());
     let name = name.map_err(|_| bad_config(format!("{host} isn't a valid name for TLS")))?;
     let handshake = TlsConnector::from(Arc::clone(tls)).connect(name, stream);
     match within(CONNECT_TIMEOUT, handshake).await {

@@ -7,14 +7,15 @@
 //!
 //! - `types`, `error`: what the calls take and return
 //! - `properties`, `config`, `certificates`: the properties file of Kafka's tools or of kcat
+//! - `flag_login`: TLS and the login by proglog's own flags, instead of that file
 //! - `connection`, `login`, `token_command`: one connection to one broker
 //! - `brokers`, `layout`, `retries`: the connections to a cluster, the leaders of partitions, and when to try again
 //! - `topics`, `groups`, `reading`, `access`: the operations
 //! - `calls`: their blocking form
 //!
 //! Invariants
-//! - The client only reads, unless it is told to add ACL rules. It joins no group, and sends no request that could
-//!   create a topic. That rules out even FindCoordinator, which creates `__consumer_offsets`.
+//! - The client only reads, unless it is told to change ACL rules or users. It joins no group, and sends no request that
+//!   could create a topic. That rules out even FindCoordinator, which creates `__consumer_offsets`.
 //! - A denied or failed request is an error, and never an empty result.
 //! - No message and no `Debug` output holds a password, a token or a key.
 //! - The memory for records doesn't depend on the number of partitions or brokers.
@@ -26,6 +27,7 @@ mod certificates;
 mod config;
 mod connection;
 mod error;
+mod flag_login;
 mod groups;
 mod layout;
 mod login;
@@ -38,9 +40,11 @@ mod token_command;
 mod topics;
 mod types;
 
+pub(crate) use access::BrokerSettings;
 pub(crate) use calls::{Chunks, KafkaClient};
 pub(crate) use config::KafkaConfig;
 pub(crate) use error::{KafkaError, KafkaErrorKind};
+pub(crate) use flag_login::{FlagCredentials, FlagLogin};
 pub(crate) use types::{
     Chunk, Cluster, CommittedOffset, Group, Groups, Offsets, PartitionId, PartitionRange, Setting,
     SettingSource, Topic,

@@ -86,6 +86,11 @@ impl fmt::Debug for TokenCommand {
 }
 
 impl Token {
+    /// A token that no command renews.
+    pub(super) fn fixed(bytes: &Secret) -> Token {
+        Token { bytes: bytes.expose().to_vec().into(), received_at: Instant::now(), renew_at: None }
+    }
+
     fn parse(output: &[u8]) -> Option<Token> {
         let text = str::from_utf8(output).ok()?.trim();
         // A quotation mark shows that the command has printed a provider's whole response in JSON.

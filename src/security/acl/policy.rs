@@ -52,7 +52,7 @@ impl Policy {
 
             let line = index + 1;
             let error = |reason| {
-                let reason = wrong_separator(text).unwrap_or(reason);
+                let reason = other_kind(text).or_else(|| wrong_separator(text)).unwrap_or(reason);
                 AccessListError::Policy { path: file.into(), line, reason }
             };
             let mut fields = fields(text).map_err(error)?;
@@ -92,6 +92,15 @@ impl Policy {
         let describe = PolicyAction::Describe.as_str();
         (0..self.rules.len()).filter(|index| self.rules[*index].0[at].contains(describe)).collect()
     }
+}
+
+/// Explains a line that `acl export` has printed.
+fn other_kind(line: &str) -> Option<String> {
+    line.starts_with('{').then(|| {
+        "this is JSON, but a policy has lines like `p, SUBJECT, LOG, ACTION`; the file of `proglog acl export` is for \
+         `proglog acl import`"
+            .to_owned()
+    })
 }
 
 fn check(fields: &[String], model: &Model) -> Result<(), String> {

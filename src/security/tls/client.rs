@@ -78,6 +78,14 @@ impl ClientTls {
         Arc::new(config)
     }
 
+    /// Returns the current configuration, for a protocol that has no name in the handshake, such as Kafka's.
+    pub(crate) fn without_alpn(&self) -> Arc<ClientConfig> {
+        let current = self.current.get();
+        let mut config = ClientConfig::clone(&current);
+        config.alpn_protocols.clear();
+        Arc::new(config)
+    }
+
     /// Returns the name that the certificate of the server at `host` has to have.
     pub(super) fn server_name(&self, host: &str) -> Result<ServerName<'static>, TlsError> {
         self.server_name.clone().map_or_else(|| parse_server_name(host), Ok)

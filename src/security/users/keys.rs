@@ -69,6 +69,15 @@ pub(crate) fn new_user(name: &str, password: &Password) -> User {
     User { name: name.to_owned(), sha256, sha512 }
 }
 
+/// Hashes a password for another server, which derives the keys. Returns the new salt and the salted password.
+pub(crate) fn new_salted_password(
+    hash: ScramHash,
+    password: &Password,
+) -> ([u8; SALT_BYTES], Secret) {
+    let salt = random();
+    (salt, salt_password(hash, password.expose(), &salt, ITERATIONS))
+}
+
 /// Whether the credential is that of this password. This is as slow as [`derive()`].
 pub(super) fn is_password(credential: &Credential, password: &[u8]) -> bool {
     let salted = salt_password(credential.hash, password, &credential.salt, credential.iterations);

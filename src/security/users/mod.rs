@@ -32,7 +32,7 @@ pub(crate) use accounts::Session;
 pub(crate) use error::LoginError;
 pub use error::{PasswordError, UsersError};
 pub(crate) use exchange::ScramExchange;
-pub(crate) use keys::{new_user, random};
+pub(crate) use keys::{new_salted_password, new_user, random};
 pub(crate) use password::{MAX_PASSWORD_BYTES, Password};
 pub(crate) use scram_client::ScramClient;
 pub(crate) use source::read_users_file;

@@ -3,7 +3,7 @@
 use super::reader::{Decoded, Reader};
 use super::writer::Writer;
 use crate::log::access::{
-    AclFilter, AclRule, Operation, PatternFilter, PatternType, Permission, ResourceType,
+    AclFilter, AclRule, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
 };
 
 /// The number with which a filter selects all resource types, operations or permissions.
@@ -32,6 +32,16 @@ impl AclBinding {
             operation: r.i8()?,
             permission: r.i8()?,
         })
+    }
+
+    /// Whether the rule is about this topic: by its name, by a prefix, or by the wildcard.
+    pub(crate) fn covers_topic(&self, topic: &str) -> bool {
+        let is_named = match PatternType::from_number(self.pattern) {
+            Some(PatternType::Literal) => self.name == topic || self.name == WILDCARD,
+            Some(PatternType::Prefixed) => topic.starts_with(&self.name),
+            None => false,
+        };
+        is_named && self.resource == ResourceType::Topic.number()
     }
 
     /// Returns the rule, or why it is invalid.

@@ -28,6 +28,7 @@
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
 //! - `unsupported`: Kafka's APIs that aren't offered, and its internal topics
 //! - `logins`: SCRAM, PLAIN, lifetimes, and the connections of a removed user
+//! - `managed_access`, `managed_kafka`: `users` and `acl` with `--kafka`, and stored users during a restart
 //! - `stored_users`: Kafka's APIs for users, their logins in every interface, and `acl export` and `acl import`
 //! - `requests`: every version of every API, truncated, and with lengths that lie
 //! - `fetches`: what a connection keeps between its fetches is never stale
@@ -66,6 +67,8 @@ mod full_groups;
 mod layouts;
 mod leaders;
 mod logins;
+mod managed_access;
+mod managed_kafka;
 mod operations;
 mod operations_needed;
 mod patterns;

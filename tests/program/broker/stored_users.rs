@@ -228,6 +228,23 @@ fn a_stored_user_logs_in_everywhere_and_gets_only_what_stored_rules_allow() {
     assert_eq!(only(&results).1, CLUSTER_AUTHORIZATION_FAILED);
     assert_eq!(scene.acl(&["export"], ["SCRAM-SHA-512", "sam", "older"]).0, 1);
 
+    let older = write_private(&scene.files, "password", "older");
+    let list = [
+        "users",
+        "list",
+        "--user",
+        "sam",
+        "--password-file",
+        &older,
+        "--kafka",
+        &scene.servers.kafka[0],
+    ];
+    assert_eq!(
+        block_on(proglog(&list)).expect("--user falls back to SHA-256"),
+        "sam
+"
+    );
+
     // Each mechanism has its own password, and SHA-512 checks the plain ones.
     scene.put("sam", SHA_512, "newer");
     for (mechanism, password, exit) in [

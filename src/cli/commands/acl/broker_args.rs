@@ -1,14 +1,33 @@
-//! The flags that name the server of `acl export` and `acl import`, which is Apache Kafka or proglog.
+//! The flags that name the server of an `acl` command, which is Apache Kafka or proglog.
 
 use std::path::PathBuf;
 
 use clap::Args;
 
 use crate::backup::BackupError;
+use crate::cli::parsing::admin_args::{Admin, AdminArgs};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::client::kafka::{KafkaClient, KafkaConfig, KafkaError};
 
+/// The server of `add`, `remove` and `list`.
+#[derive(Args, Clone, Debug)]
+pub(super) struct ManagedArgs {
+    /// The Kafka listeners of proglog, or the brokers of Apache Kafka: a:9092,b:9092
+    #[arg(long, value_name = "HOST:PORT")]
+    kafka: String,
+
+    #[command(flatten)]
+    pub(super) login: AdminArgs,
+}
+
+impl ManagedArgs {
+    pub(super) fn connect(&self, context: &Context) -> Result<Admin, Failure> {
+        self.login.connect(&self.kafka, context)
+    }
+}
+
+/// The server of `export` and `import`.
 #[derive(Args, Clone, Debug)]
 pub(super) struct BrokerArgs {
     /// The brokers of Apache Kafka, or the Kafka listeners of proglog: a:9092,b:9092

@@ -5,6 +5,7 @@ use std::io::Write;
 use clap::Args;
 
 use super::broker_args::{BrokerArgs, failed};
+use super::differences;
 use super::rule_line::RuleLine;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -18,7 +19,9 @@ const DETAILS: &str = "\
 Prints one line of JSON for each rule, with the deny rules first. It needs `Describe` on the cluster, or `admin`
 on `*` in proglog's policy file. The rules of that file aren't printed.
 
-No API reveals a password, so a note names the users who will need one. The exit code is 5 if there are no rules.
+No API reveals a password, so a note names the users who will need one. Warnings name the rules and the settings of
+Kafka that won't have their old effect; the settings need `DescribeConfigs` on the cluster. The exit code is 5 if
+there are no rules.
 
 Examples:
   proglog acl export --kafka kafka-1:9092 --kafka-config admin.properties > new && mv new acls.jsonl";
@@ -37,22 +40,24 @@ pub(super) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let client = args.broker.client(context)?;
-    let mut lines = Vec::new();
-    for rule in client.rules().map_err(failed)? {
-        let line = RuleLine::of(&rule).ok_or_else(|| {
-            let message = format!("the server has a kind of rule that proglog lacks: {rule:?}");
-            Failure::new(Exit::Failed, "kafka_protocol", message)
-        })?;
-        if let Err(reason) = rule.to_rule() {
-            let principal = &rule.principal;
-            tracing::warn!(
-                "an import will reject a rule for {principal} on {}: {reason}",
-                rule.name
-            );
-        }
-        lines.push(line);
-    }
+    let rules = client.rules().map_err(failed)?;
+    let lines = RuleLine::sorted(&rules)?;
 
+    let mut valid = Vec::new();
+    for rule in &rules {
+        match rule.to_rule() {
+            Ok(rule) => valid.push(rule),
+            Err(reason) => {
+                let principal = &rule.principal;
+                tracing::warn!(
+                    "an import will reject a rule for {principal} on {}: {reason}",
+                    rule.name
+                );
+            }
+        }
+    }
+    differences::of_rules(&valid);
+    differences::of_brokers(&client, &rules, context);
     note_users(&client, context);
 
     // After a restore a server has no rules, and a regular export must not replace the saved ones then.
@@ -63,8 +68,6 @@ pub(super) fn run(
             .into());
     }
 
-    // With the deny rules first, a file that is cut short allows nothing that the whole one denies.
-    lines.sort_by(|one, other| (!one.is_deny(), one).cmp(&(!other.is_deny(), other)));
     lines.iter().try_for_each(|line| print_json(out, line))?;
     Ok(Exit::Done)
 }

@@ -9,6 +9,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::broker_args::{BrokerArgs, failed};
+use super::differences;
 use super::rule_line::RuleLine;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -25,6 +26,9 @@ repeated. It needs `Alter` on the cluster, or `admin` on `*` in proglog's policy
 
 Examples:
   proglog acl import acls.jsonl --kafka localhost:9092 --kafka-config root.properties";
+
+const OTHER_KIND: &str =
+    "this isn't a file of `acl export`, which has one rule as a JSON object on each line";
 
 /// Add the rules that `acl export` has printed to a server with --stored-access, or to Apache Kafka
 #[derive(Args, Clone, Debug)]
@@ -64,6 +68,7 @@ pub(super) fn run(
         added?;
     }
 
+    differences::of_rules(denies.iter().chain(&allows));
     let sentence = format!("imported {}", counted(n_rules, "rule"));
     print_result(out, context.output, &sentence, &json!({"rules": n_rules}))?;
     Ok(Exit::Done)
@@ -82,10 +87,17 @@ fn read_rules(path: &Path) -> Result<BTreeSet<AclRule>, Failure> {
         Failure::new(Exit::Usage, "acl", format!("{}: {reason}", path.display()))
             .hint("nothing was imported: correct the file, and run the command again")
     };
-    let text = decode(&bytes).map_err(|reason| invalid(reason.to_string()))?;
+    let text = decode(&bytes).map_err(|reason| invalid(format!("{reason}; {OTHER_KIND}")))?;
     let mut rules = BTreeSet::new();
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
         let rule = RuleLine::parse(line);
+        if let Err(reason) = &rule
+            && rules.is_empty()
+            && let Some(kind) = other_kind(line)
+        {
+            let hint = "nothing was imported: name a file that `proglog acl export` has printed";
+            return Err(invalid(format!("line {number}: {reason}; {kind}")).hint(hint));
+        }
         rules.insert(rule.map_err(|reason| invalid(format!("line {number}: {reason}")))?);
     }
     // A failed export leaves an empty file, which must not pass for a success.
@@ -94,4 +106,14 @@ fn read_rules(path: &Path) -> Result<BTreeSet<AclRule>, Failure> {
     }
     AccessChange::AddRules(rules.iter().cloned().collect()).check_size().map_err(invalid)?;
     Ok(rules)
+}
+
+/// Says what a file is, if its first line isn't even a faulty rule.
+fn other_kind(line: &str) -> Option<&'static str> {
+    let line = line.trim();
+    if line.starts_with("p,") || line.starts_with("g,") {
+        return Some("this is a policy file, which the server reads with --acl-policy-file");
+    }
+    let is_rule = line.starts_with("{\"") && line.contains("\"resource_type\"");
+    (!is_rule).then_some(OTHER_KIND)
 }

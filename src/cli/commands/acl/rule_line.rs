@@ -1,7 +1,13 @@
-//! A stored rule as a line of JSON, with the names that Kafka's tools print.
+//! A stored rule as a line of JSON or of a table, with the names that Kafka's tools print.
+
+use std::io::{self, Write};
 
 use serde::{Deserialize, Serialize};
 
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{print_json, print_table};
 use crate::log::access::{AclRule, Operation, PatternType, Permission, ResourceType};
 use crate::wire::kafka::acls::AclBinding;
 
@@ -19,8 +25,22 @@ pub(super) struct RuleLine {
 }
 
 impl RuleLine {
+    /// The lines of these rules. With the deny rules first, a list that is cut short allows nothing that the whole one
+    /// denies.
+    pub(super) fn sorted(rules: &[AclBinding]) -> Result<Vec<RuleLine>, Failure> {
+        let mut lines = Vec::new();
+        for rule in rules {
+            lines.push(RuleLine::of(rule).ok_or_else(|| {
+                let message = format!("the server has a kind of rule that proglog lacks: {rule:?}");
+                Failure::new(Exit::Failed, "kafka_protocol", message)
+            })?);
+        }
+        lines.sort_by(|one, other| (!one.is_deny(), one).cmp(&(!other.is_deny(), other)));
+        Ok(lines)
+    }
+
     /// Returns `None` if a number has no known name.
-    pub(super) fn of(rule: &AclBinding) -> Option<RuleLine> {
+    fn of(rule: &AclBinding) -> Option<RuleLine> {
         Some(RuleLine {
             permission: Permission::from_number(rule.permission)?.name().to_owned(),
             principal: rule.principal.clone(),
@@ -32,7 +52,7 @@ impl RuleLine {
         })
     }
 
-    pub(super) fn is_deny(&self) -> bool {
+    fn is_deny(&self) -> bool {
         self.permission == Permission::Deny.name()
     }
 
@@ -42,10 +62,6 @@ impl RuleLine {
             // The parser sees only this line, so its number for it is wrong.
             error.to_string().replace(" at line 1 column ", " at column ")
         })?;
-        // Kafka's protocol would cut a longer one, and a cut prefix covers more.
-        if [&line.name, &line.principal].iter().any(|text| text.len() > i16::MAX as usize) {
-            return Err(format!("a name or a principal has more than {} bytes", i16::MAX));
-        }
         let rule = AclRule {
             resource: named(&line.resource_type, ResourceType::ALL, ResourceType::name)?,
             pattern: named(&line.pattern_type, PatternType::ALL, PatternType::name)?,
@@ -55,8 +71,44 @@ impl RuleLine {
             principal: line.principal,
             host: line.host,
         };
-        rule.validate().map(|()| rule)
+        check(&rule).map(|()| rule)
     }
+}
+
+/// Checks a rule that is to be sent to a server.
+pub(super) fn check(rule: &AclRule) -> Result<(), String> {
+    // Kafka's protocol would cut a longer one, and a cut prefix covers more.
+    if [&rule.name, &rule.principal].iter().any(|text| text.len() > i16::MAX as usize) {
+        return Err(format!("a name or a principal has more than {} bytes", i16::MAX));
+    }
+    rule.validate()
+}
+
+/// Prints rules as a table, or as the lines that `acl import` reads.
+pub(super) fn print(
+    lines: Vec<RuleLine>,
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    if context.is_json() || lines.is_empty() {
+        return lines.iter().try_for_each(|line| print_json(out, line));
+    }
+    let rows = lines.into_iter().map(|line| {
+        [
+            line.permission,
+            line.principal,
+            line.operation,
+            line.resource_type,
+            line.pattern_type,
+            line.name,
+            line.host,
+        ]
+    });
+    print_table(
+        out,
+        ["PERMISSION", "PRINCIPAL", "OPERATION", "RESOURCE", "PATTERN", "NAME", "HOST"],
+        rows,
+    )
 }
 
 fn named<T: Copy>(word: &str, all: &[T], name: fn(T) -> &'static str) -> Result<T, String> {

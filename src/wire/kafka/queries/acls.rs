@@ -1,4 +1,4 @@
-//! The requests that list and add ACL rules.
+//! The requests that list, add and delete ACL rules.
 
 use std::ops::RangeInclusive;
 
@@ -82,5 +82,38 @@ impl Query for CreateAcls<'_> {
     fn decode(r: &mut Reader) -> Decoded<Vec<(i16, String)>> {
         let _throttle_ms = r.i32()?;
         r.array(|r| Ok((r.i16()?, r.string()?)))
+    }
+}
+
+/// Deletes exactly these rules. A filter that has all fields of a rule selects no other, even if one of them is `*`.
+pub(crate) struct DeleteAcls<'a> {
+    pub(crate) rules: &'a [AclRule],
+}
+
+impl Query for DeleteAcls<'_> {
+    /// The error code and the message for each rule.
+    type Response = Vec<(i16, String)>;
+
+    const KEY: i16 = ApiKey::DeleteAcls.number();
+    const NAME: &'static str = ApiKey::DeleteAcls.name();
+
+    fn versions(&self) -> RangeInclusive<i16> {
+        1..=3
+    }
+
+    fn encode(&self, out: &mut Writer) {
+        out.array(self.rules, |out, rule| out.acl_pattern(rule).acl_entry(rule));
+    }
+
+    fn decode(r: &mut Reader) -> Decoded<Vec<(i16, String)>> {
+        let _throttle_ms = r.i32()?;
+        r.array(|r| {
+            let of_filter = (r.i16()?, r.string()?);
+            let of_matches = r.array(|r| {
+                let outcome = (r.i16()?, r.string()?);
+                AclBinding::decode(r).map(|_| outcome)
+            })?;
+            Ok(of_matches.into_iter().find(|(code, _)| *code != 0).unwrap_or(of_filter))
+        })
     }
 }

@@ -1,5 +1,5 @@
-//! The requests that proglog sends as a client of Kafka, each with the decoding of its response. Only `CreateAcls`
-//! changes anything.
+//! The requests that proglog sends as a client of Kafka, each with the decoding of its response. Only those for ACL
+//! rules and users change anything.
 //!
 //! The versions of each request range from one that Kafka 2.1 has to one that Kafka 4 has.
 

@@ -11,6 +11,7 @@ use super::Query;
 const DESCRIBE_BIT: i32 = 1 << 8;
 
 const TOPIC_RESOURCE: i8 = 2;
+const BROKER_RESOURCE: i8 = 4;
 
 pub(crate) struct Metadata<'a> {
     /// `None` asks for all topics.
@@ -163,6 +164,34 @@ impl Query for DescribeConfigs<'_> {
             let _resource_type = r.i8()?;
             Ok(TopicConfigs { error, message, topic: r.string()?, configs: r.array(config)? })
         })
+    }
+}
+
+/// Asks a broker for its own settings. The response has the same form as for one topic.
+pub(crate) struct DescribeBroker {
+    pub(crate) id: i32,
+}
+
+impl Query for DescribeBroker {
+    type Response = Vec<TopicConfigs>;
+
+    const KEY: i16 = DescribeConfigs::KEY;
+    const NAME: &'static str = DescribeConfigs::NAME;
+
+    fn versions(&self) -> RangeInclusive<i16> {
+        1..=2
+    }
+
+    fn encode(&self, out: &mut Writer) {
+        out.array([self.id], |out, id| {
+            out.i8(BROKER_RESOURCE).string(&id.to_string()).null_array()
+        });
+        let with_synonyms = false;
+        out.bool(with_synonyms);
+    }
+
+    fn decode(r: &mut Reader) -> Decoded<Vec<TopicConfigs>> {
+        DescribeConfigs::decode(r)
     }
 }
 

@@ -1,9 +1,10 @@
-//! The request that lists the users with SCRAM credentials.
+//! The requests that list and change the users with SCRAM credentials.
 
 use std::ops::RangeInclusive;
 
 use super::super::api_key::ApiKey;
 use super::super::reader::{Decoded, Reader};
+use super::super::users::CredentialChange;
 use super::super::writer::Writer;
 use super::Query;
 
@@ -35,5 +36,39 @@ impl Query for DescribeUsers {
             Ok(name)
         })?;
         Ok((error, names))
+    }
+}
+
+/// Sets or deletes one credential. Kafka rejects a request that names a user twice.
+pub(crate) struct AlterUser<'a> {
+    pub(crate) change: &'a CredentialChange,
+}
+
+impl Query for AlterUser<'_> {
+    /// The error code and the message for each user.
+    type Response = Vec<(i16, String)>;
+
+    const KEY: i16 = ApiKey::AlterUserScramCredentials.number();
+    const NAME: &'static str = ApiKey::AlterUserScramCredentials.name();
+
+    fn versions(&self) -> RangeInclusive<i16> {
+        0..=0
+    }
+
+    fn encode(&self, out: &mut Writer) {
+        let CredentialChange { user, mechanism, new } = self.change;
+        let deletion = new.is_none().then_some(user);
+        out.array(Vec::from_iter(deletion), |out, user| out.string(user).i8(*mechanism));
+        out.array(new.iter(), |out, new| {
+            out.string(user).i8(*mechanism).i32(new.iterations).bytes(&new.salt).bytes(&new.hashed)
+        });
+    }
+
+    fn decode(r: &mut Reader) -> Decoded<Vec<(i16, String)>> {
+        let _throttle_ms = r.i32()?;
+        r.array(|r| {
+            let _user = r.string()?;
+            Ok((r.i16()?, r.string()?))
+        })
     }
 }
