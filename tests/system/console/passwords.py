@@ -7,8 +7,8 @@ from programs import run, server
 PASSWORD = " pä:ß 🦀"
 
 
-def sign_in(page: Page, password: str) -> None:
-    page.get_by_label("User name").fill("zoë")
+def sign_in(page: Page, password: str, user: str = "zoë") -> None:
+    page.get_by_label("User name").fill(user)
     page.get_by_label("Password").fill(password)
     page.keyboard.press("Enter")
 
@@ -37,3 +37,20 @@ def check_login_by_password() -> None:
         run("proglog users remove zoë --users-file users")
         expect(page.get_by_role("heading", name="Sign in")).to_be_visible()
         assert challenges == {None, "Bearer"}, challenges
+
+
+def check_a_stored_user_has_no_tab_for_cursors() -> None:
+    run("proglog users add root --users-file users", PASSWORD)
+    run("echo 'p, root, *, admin' >policy.csv; echo 'p, root, *, consume' >>policy.csv")
+    run("proglog -d data topics create orders")
+    kafka = "127.0.0.1:9092"
+    with server(f"--users-file users --acl-policy-file policy.csv --stored-access --kafka-addr {kafka}"):
+        as_root = f"PROGLOG_USER=root PROGLOG_PASSWORD='{PASSWORD}' proglog"
+        run(f"{as_root} users add zoë --kafka {kafka}", PASSWORD)
+        run(f"{as_root} acl add zoë --operation Read --topic orders --kafka {kafka}")
+        for user, n_tabs in ("root", 1), ("zoë", 0):
+            for view in "topics/orders", "logs/orders":
+                with visit(f"{CONSOLE}#/{view}") as page:
+                    sign_in(page, PASSWORD, user)
+                    expect(page.get_by_role("link", name="Settings")).to_be_visible()
+                    expect(page.get_by_role("link", name="Cursors")).to_have_count(n_tabs)
