@@ -81,10 +81,12 @@ impl Inventory {
 }
 
 /// Says which records the backup loses if it continues from the manifest `kept` in place of the `current` one.
+/// `has_copy` says whether the new writer has a log on its own disk, as a standby does that has never uploaded it.
 pub(crate) async fn preview_takeover(
     bucket: &Bucket,
     current: ObjectId,
     kept: Option<ObjectId>,
+    has_copy: impl Fn(&LogEntry) -> bool,
 ) -> Result<Vec<String>, LogError> {
     let current = bucket.manifest(current).await?;
     let Some(catalog) = &current.catalog else {
@@ -98,20 +100,34 @@ pub(crate) async fn preview_takeover(
         None => Manifest::default(),
     };
 
-    let mut dropped = catalog.logs().filter_map(|log| {
+    let mut dropped = Vec::new();
+    let mut replaced = Vec::new();
+    for log in catalog.logs() {
         let copy = &current.logs[&log.id].copy;
-        let from = kept.logs.get(&log.id).map_or(copy.start, |it| it.copy.end.max(copy.start));
-        (from < copy.end).then(|| {
-            format!("it drops that backup's offsets {from} to {} of {}", copy.end.0 - 1, log.name)
-        })
-    });
+        let uploaded = kept.logs.get(&log.id);
+        let from = uploaded.map_or(copy.start, |it| it.copy.end.max(copy.start));
+        if from < copy.end {
+            let is_replaced = uploaded.is_none() && has_copy(log);
+            let ranges = if is_replaced { &mut replaced } else { &mut dropped };
+            ranges.push(format!("offsets {from} to {} of {}", copy.end.0 - 1, log.name));
+        }
+    }
 
     let mut lines =
         vec![format!("a takeover replaces the backup of {}", display_time(current.cut_us))];
-    lines.extend(dropped.by_ref().take(MAX_NAMED_LOGS));
-    let n_more = dropped.count();
-    if n_more > 0 {
-        lines.push(format!("it drops records of further logs, {} in all", MAX_NAMED_LOGS + n_more));
+    for (verb, ranges) in [("drops", &dropped), ("replaces", &replaced)] {
+        let named = ranges.iter().take(MAX_NAMED_LOGS);
+        lines.extend(named.map(|range| format!("it {verb} that backup's {range}")));
+        if ranges.len() > MAX_NAMED_LOGS {
+            lines.push(format!("it {verb} records of further logs, {} in all", ranges.len()));
+        }
+    }
+    if !replaced.is_empty() {
+        lines.push(
+            "this server's own copies take the place of the replaced offsets, so the records among them that it lacks \
+             are lost"
+                .to_owned(),
+        );
     }
     Ok(lines)
 }
@@ -123,5 +139,5 @@ pub(crate) async fn preview_going_back(
 ) -> Result<Vec<String>, LogError> {
     let root = download::root(bucket).await?.root;
     let chosen = states::choose(bucket, &root, Some(at_us), states::Purpose::TakeOver).await?;
-    preview_takeover(bucket, root.current.id, Some(chosen)).await
+    preview_takeover(bucket, root.current.id, Some(chosen), |_| false).await
 }

@@ -42,7 +42,7 @@ pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedL
 pub(crate) use logs::backlog::Backlogs;
 pub(crate) use logs::broker_state::{BrokerState, BrokerWatch};
 pub(crate) use logs::bucket::evicted::{Attempt as ColdAttempt, Evicted};
-pub(crate) use logs::bucket::operator::serve_bucket_request;
+pub(crate) use logs::bucket::operator::{fencing_problem, serve_bucket_request};
 pub(crate) use logs::bucket::served::{BucketAction, BucketSettings, ServedBucket};
 pub(crate) use logs::bucket::task::BucketTask;
 pub use logs::commit_log::CommitLog;

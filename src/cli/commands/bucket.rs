@@ -40,7 +40,7 @@ The check needs no disk space. The exit code is 3 if an object is missing or dam
 const TAKE_OVER_DETAILS: &str = "\
 The bucket's current backup is replaced by this server's state, and the server that wrote it is fenced. That backup
 stays available to `restore --at` for --bucket-keep. If the other server has evicted records, it loses them afterwards.
-A lost or damaged root is written again. Without --yes, the command only shows what it would drop.";
+A lost or damaged root is written again. Without --yes, the command only shows what it would drop or replace.";
 
 /// Show, flush, take over or verify the backup in a bucket
 #[derive(Args, Clone, Debug)]
@@ -112,7 +112,8 @@ pub(crate) fn run(
         }
         BucketCommand::TakeOver { yes: false, server } => {
             let message = "a takeover makes this server's state the bucket's current backup, and fences any other writer";
-            let hint = "stop the other server, and add --yes; to keep the backup's records, use `proglog restore` instead";
+            let hint = "stop the other server, and add --yes; to keep the backup's records, give this server another --bucket, \
+                        or use `proglog restore` instead";
             return Err(with_preview(Failure::usage(message).hint(hint), preview(&server)).into());
         }
         BucketCommand::Confirm { server } => {

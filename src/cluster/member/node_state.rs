@@ -30,7 +30,9 @@ use crate::log::LogError;
 use crate::log::node::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
 use crate::service::vitals::Vitals;
-use crate::service::{Backend, DiskUse, KafkaAddresses, ServedBucket, ServiceError};
+use crate::service::{
+    Backend, DiskUse, KafkaAddresses, ServedBucket, ServiceError, fencing_problem,
+};
 use crate::wire::extended::ServerHealth;
 use crate::wire::peers::{self, NodeInfo};
 
@@ -311,6 +313,8 @@ impl NodeState {
                     .to_owned(),
             );
         }
+        let backend = self.backend.get().and_then(Weak::upgrade);
+        problems.extend(backend.and_then(|backend| fencing_problem(&*backend)));
         problems
     }
 

@@ -174,7 +174,7 @@ fn advice_for_foreign_root(state: &BucketState) -> String {
     let advice = format!(
         "{url} has another server's backup, so this one is fenced: to continue from that backup, stop this server, and \
          run `proglog -d NEW_DIR restore {url} --take-over --yes`; if its server still runs, stop this one or give it \
-         another --bucket"
+         another --bucket; a promoted standby needs another --bucket, too, since that backup may lack its records"
     );
     if state.confirmed.is_none() {
         return advice;

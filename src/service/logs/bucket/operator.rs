@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::changed_url;
 use super::served::{BucketAction, Goal};
 use crate::bucket::preview_takeover;
-use crate::log::LogError;
+use crate::log::{LogEntry, LogError, Offset};
 use crate::service::{Backend, BucketStatus, Logs, ServiceError};
 use crate::telemetry::{BucketRequests, BucketStats, Metrics, WriterStats};
 
@@ -31,6 +31,18 @@ pub(crate) async fn serve_bucket_request(
     status.problems.extend(changed_url::problem(backend));
     status.omits_stored_access = backend.cached_catalog().is_some_and(|it| !it.access().is_empty());
     Ok(status)
+}
+
+/// The problem of a server that knows that it is fenced. A bucket that can't be reached is none. Never waits.
+pub(crate) fn fencing_problem(backend: &dyn Backend) -> Option<String> {
+    let status = backend.table().bucket()?.status()?;
+    status.fenced.then(|| {
+        format!(
+            "it is fenced from {}, so new records get no backup, and another site may have replaced this one: \
+             `proglog bucket status` says what to do",
+            status.url
+        )
+    })
 }
 
 fn no_bucket(backend: &dyn Backend) -> ServiceError {
@@ -65,7 +77,13 @@ impl Logs {
             ]);
         }
 
-        let mut lines = preview_takeover(bucket, current, own.confirmed).await?;
+        // Every server has a default log, and all have the same id.
+        let default_end = self.backend.table().log(&LogEntry::default())?.offsets().end;
+        let has_copy = |log: &LogEntry| match log.name.is_default() {
+            true => default_end > Offset(0),
+            false => catalog.find(&log.name, Some(log.id)).is_ok(),
+        };
+        let mut lines = preview_takeover(bucket, current, own.confirmed, has_copy).await?;
         if own.confirmed.is_some() {
             // Manifests don't show where two histories part, so only their ends were compared.
             let caveat = "if the other server has continued from an older state than this one's last backup, the \
