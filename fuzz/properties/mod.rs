@@ -32,6 +32,7 @@ mod playback;
 mod schemas;
 mod template;
 
+pub use crate::log::fuzzing::as_of::as_of;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub use crate::log::fuzzing::bucket::bucket;
 pub use crate::log::fuzzing::catalog::catalog;

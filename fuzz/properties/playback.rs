@@ -66,6 +66,11 @@ fn files_of_outcomes() {
 }
 
 #[test]
+fn times_of_copies() {
+    play_back("as_of", super::as_of);
+}
+
+#[test]
 fn packs() {
     play_back("pack", super::pack);
 }

@@ -17,6 +17,7 @@ mod losses;
 mod missing_files;
 mod notes;
 mod pruning;
+mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -32,6 +33,7 @@ use crate::locks::Mutex;
 use crate::log::copies::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::error_class::ErrorClass;
+use crate::text::time::now_us;
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
 const MAX_ATTEMPTS: usize = 20;
@@ -232,7 +234,10 @@ impl<'a> BackupPass<'a> {
             outcome.add_earlier(earlier);
             match overtaken {
                 Some(_) if n_attempts < MAX_ATTEMPTS => continue,
-                Some(log) => outcome.failures.push(BackupError::Overtaken { log }),
+                Some(log) => {
+                    self.store_overtaken(&log)?;
+                    outcome.failures.push(BackupError::Overtaken { log });
+                }
                 None => {}
             }
             break;
@@ -267,6 +272,8 @@ impl<'a> BackupPass<'a> {
         }
 
         let only = self.options.only.as_ref();
+        // The time comes before the cut, so that the copy gets all that the source had acknowledged by then.
+        let mut as_of = self.source.as_of(now_us());
         // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.
         let cut = self.source.cut(only)?;
         let Listing { logs: listed, lost_catalog } = source::listing(self.source, only)?;
@@ -310,6 +317,10 @@ impl<'a> BackupPass<'a> {
 
         self.write_cut(cut, &finished)?;
         self.mark_finished(&names, &excluded, &finished)?;
+        if lost_catalog.is_none() {
+            as_of.has_stored_access |= cut.has_stored_access;
+            self.store_time(as_of, &names, &excluded, &finished, outcome)?;
+        }
         if has_transactions {
             cut::note_failed(outcome);
             cut::note_missing_ids(cut, &finished, outcome);

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::error::BackupError;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::cut::{Decided, StableOffsets};
 use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
@@ -18,6 +19,11 @@ use crate::text::error_class::ErrorClass;
 pub(crate) trait Source: Sync {
     /// Fails if the source is itself a copy that hasn't finished.
     fn check_complete(&self) -> Result<(), BackupError>;
+
+    /// How current the source is at `now_us`. A source that is itself a copy has that copy's time.
+    fn as_of(&self, now_us: u64) -> AsOf {
+        AsOf::at(now_us)
+    }
 
     /// The logs that the caller may see, or those of them that `only` covers.
     fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError>;

@@ -7,6 +7,7 @@ pub(super) mod caller;
 mod kafka_copy;
 mod races;
 mod set_aside;
+mod time;
 mod transactions;
 
 use std::collections::BTreeMap;

@@ -12,7 +12,7 @@
 //!
 //! The files are written on the caller's thread, which has nothing else to do. Only the downloads are tasks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +23,7 @@ use super::client::{Bucket, VersionedRoot};
 use super::download::{self, IncrementPack};
 use super::states;
 use super::takeover::{Inventory, LostObject};
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::{self, BackupDir};
 use crate::log::copies::bucket::{BucketCopy, Committed, Key, Manifest, Save};
@@ -221,10 +222,26 @@ impl Restore {
             attempts: Vec::new(),
             evicts,
         });
+        // The directory is still marked as incomplete, so its time may come before its catalog.
+        target.put_as_of(&self.as_of())?;
         target.finish_restore(&self.logs, &KeptIds::of(&catalog).renewed(now_us()), state)?;
         target.mark_complete()?;
         target.settle()?;
         target.close()
+    }
+
+    /// The time of the manifest's cut. A manifest doesn't say since when a log is behind.
+    fn as_of(&self) -> AsOf {
+        let behind = self.logs.iter().filter(|log| self.manifest.logs[&log.id].is_behind);
+        let stalled = BTreeSet::from_iter(behind.map(|log| log.name.clone()));
+        let mut as_of = AsOf { stalled, ..AsOf::at(self.manifest.cut_us) };
+        if !as_of.stalled.is_empty() {
+            as_of.time_us = None;
+        }
+        if let Scope::Only(only) = &self.scope {
+            as_of.only = Some(only.clone());
+        }
+        as_of
     }
 
     /// What the catalog of an unfinished restore says about its manifest and its scope.

@@ -16,7 +16,7 @@ pub use metrics::{ExpositionFormat, Metrics};
 pub(crate) use metrics::{
     AccessStats, BucketRequests, BucketStats, ConnectionMetrics, CursorStats, DamageStats,
     FetchMetrics, GroupStats, HealthStats, LogSetStats, NamedLogStats, PackFigures, RegistryStats,
-    TransactionEnd, TransactionStats, WriterStats,
+    TransactionEnd, TransactionStats, WriterStats, standby_metrics,
 };
 #[doc(hidden)]
 pub use metrics::{

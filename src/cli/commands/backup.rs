@@ -1,10 +1,13 @@
 //! `proglog backup`: copies logs with their settings and cursors into a standalone directory, incrementally.
 
+mod age_watch;
 mod destination;
 #[cfg(feature = "program")]
 mod kafka;
 #[cfg(feature = "program")]
 mod kafka_summary;
+#[cfg(feature = "program")]
+mod metrics_port;
 mod report;
 mod run;
 
@@ -14,7 +17,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use rustix::fs::Mode;
 
+use self::age_watch::AgeWatch;
+#[cfg(feature = "program")]
+use self::metrics_port::MetricsPort;
 use self::run::{Run, is_signal};
+#[cfg(feature = "program")]
+use super::serve::ListenAddress;
 use crate::backup::{BackupPass, Options, open_destination};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings::home;
@@ -34,6 +42,9 @@ checks that each log in DEST matches the start of the source's log, and then cop
 code 0 means that the records between the printed offsets are synced. A log that fails doesn't stop the
 others. DEST has each transaction whole or not at all. `proglog restore` copies a backup back.
 
+`proglog -d DEST info` shows the time up to which DEST lacks no record. A log that fails holds that
+time back, and so does one that DEST has and a run leaves out. Such a log has stalled.
+
 For --log and --exclude, the name of a topic means all its partitions, and NAME~N only partition N.
 With --kafka, both take only whole topics. --log counts only on the command line, not in PROGLOG_LOG or
 the configuration file.
@@ -51,7 +62,7 @@ Examples:
   proglog backup /backup/proglog
   proglog backup /backup/orders --log orders --server a:8400,b:8400,c:8400
   proglog backup /backup/proglog --exclude debug --exclude metrics
-  proglog backup /standby --follow --prune
+  proglog backup /standby --follow --prune --server a:8400 --metrics-addr 127.0.0.1:9400
   proglog backup /var/lib/proglog --kafka kafka-1:9092,kafka-2:9092 --follow";
 
 const OLD_SERVER: &str =
@@ -67,9 +78,15 @@ pub(crate) struct BackupArgs {
 
     /// Keep copying new records until interrupted, which makes DEST a warm standby
     ///
-    /// A signal ends it with exit code 0, unless a log has failed or the copy is unfinished.
+    /// It warns once the copy is 30s old, and every five minutes after that. A signal ends it with exit code 0, unless
+    /// a log has failed or the copy is unfinished.
     #[arg(short, long)]
     follow: bool,
+
+    /// With --follow: serve the copy's age and the number of its stalled logs at /metrics, without a login
+    #[cfg(feature = "program")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = ListenAddress::parse)]
+    metrics_addr: Option<ListenAddress>,
 
     /// Leave this log or topic out, and its copy in DEST as it is; repeatable
     #[arg(long, env = "PROGLOG_EXCLUDE", value_name = "NAME", value_delimiter = ',')]
@@ -112,7 +129,18 @@ impl BackupArgs {
     /// Rejects flags on the command line that are for another source than the chosen one.
     #[cfg(feature = "program")]
     pub(crate) fn check_source(&self, matches: &clap::ArgMatches) -> Result<(), Failure> {
-        matches.subcommand().map_or(Ok(()), |(_, matches)| self.kafka.check_flags(matches))
+        let Some((_, matches)) = matches.subcommand() else { return Ok(()) };
+        // The configuration file of a standby has to suit a single run, too.
+        if matches.value_source("metrics_addr") == Some(clap::parser::ValueSource::CommandLine) {
+            if !self.follow {
+                return Err(Failure::usage("--metrics-addr needs --follow").hint("add --follow"));
+            }
+            if matches.contains_id("kafka") {
+                let message = "a copy of Kafka has no time, so --metrics-addr would show no age";
+                return Err(Failure::usage(message).hint("leave out --metrics-addr"));
+            }
+        }
+        self.kafka.check_flags(matches)
     }
 }
 
@@ -153,6 +181,13 @@ pub(crate) fn run(
             destination::check_apart(&context.root, path)?;
             reads_directory = true;
         }
+
+        #[cfg(feature = "program")]
+        let _port = match &args.metrics_addr {
+            Some(address) if args.follow => Some(MetricsPort::open(address, path, context)?),
+            _ => None,
+        };
+        let _watch = args.follow.then(|| AgeWatch::start(path)).transpose()?;
         let log = &LogName::default();
         let source =
             &mut args.server.lasting_target(&context.root, log, args.follow, &run.signals)?;

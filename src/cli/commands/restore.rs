@@ -16,6 +16,7 @@ use super::backup;
 use crate::bucket::BucketUrl;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::copy_time;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
@@ -121,6 +122,7 @@ pub(crate) fn run(
         },
     )?;
 
+    copy_time::note(context);
     note_restored_retention(context);
     rescue::check_intact(from).map_err(|failure| failure.about(from))?;
     context.note(&format!(

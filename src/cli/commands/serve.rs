@@ -37,6 +37,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::net::TcpListener;
 
+pub(super) use self::address::ListenAddress;
 pub(crate) use self::args::ServeArgs;
 use self::binder::Binder;
 use self::bound_addresses::BoundAddresses;

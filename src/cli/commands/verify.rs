@@ -15,6 +15,7 @@ use self::advice::Advice;
 use self::checked::Checked;
 use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::copy_time;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{binary_bytes, counted, is_zero, print_result};
@@ -67,6 +68,7 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    copy_time::note(context);
     if args.all || args.topic.is_some() {
         return directory::verify(args, context, out);
     }

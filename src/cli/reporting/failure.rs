@@ -33,7 +33,6 @@ struct ErrorDocument<'a> {
 }
 
 /// The failure of a system call. `action` completes "can't".
-#[cfg(feature = "program")]
 pub(crate) fn failed(action: &str, error: &io::Error) -> Failure {
     Failure::new(Exit::Failed, "io", format!("can't {action}: {error}"))
 }

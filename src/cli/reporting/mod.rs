@@ -9,6 +9,7 @@
 pub(super) mod applied_settings;
 mod backup_failure;
 pub(super) mod context;
+pub(super) mod copy_time;
 pub(super) mod exit;
 pub(super) mod failure;
 pub(super) mod held_back;

@@ -9,6 +9,7 @@ use super::directory::Directory;
 use crate::backup::{BackupError, Bounds, Cut, Source};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
     CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, MissingFiles, Offset,
@@ -36,6 +37,15 @@ impl Target {
 impl Source for Target {
     fn check_complete(&self) -> Result<(), BackupError> {
         Ok(self.root().map_or(Ok(()), log_dir::check_complete)?)
+    }
+
+    fn as_of(&self, now_us: u64) -> AsOf {
+        match self {
+            Target::Directory(dir) => dir.as_of(now_us),
+            // A node confirms its catalog and its offsets with a quorum.
+            #[cfg(feature = "program")]
+            Target::Server(_) => AsOf::at(now_us),
+        }
     }
 
     fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError> {

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::{file_limit, log_dir, rescue, unfinished_copy};
 use crate::locks::Mutex;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::{
     Catalog, CatalogReader, LogConfig, LogEntry, LogError, LogId, LogName, LogReader, LogSet,
     Offset,
@@ -67,6 +68,16 @@ impl Directory {
             unfinished_copy::check_end(reader, &self.root, log, end)?;
         }
         Ok(())
+    }
+
+    /// How current the directory is at `now_us`. Whatever is restored is a copy, perhaps an old snapshot of a server's
+    /// files, so it has a time only if it states one.
+    pub(super) fn as_of(&self, now_us: u64) -> AsOf {
+        match self.catalog() {
+            Ok(reader) if self.is_restored => reader.as_of().unwrap_or_default(),
+            Ok(reader) => reader.as_of_source(now_us),
+            Err(_) => AsOf::default(),
+        }
     }
 
     pub(crate) fn catalog(&self) -> Result<&CatalogReader, LogError> {

@@ -11,6 +11,7 @@
 //! - A log's bounds claim no record that was pruned or isn't durable. `copy_bounds` explains them.
 //! - The catalog has the mark for compressed batches before any log has such a batch.
 
+pub(crate) mod as_of;
 #[cfg(feature = "program")]
 mod bucket_copy;
 mod copy_bounds;

@@ -15,6 +15,7 @@ mod raft;
 mod registry;
 mod requests;
 mod schema_registry;
+mod standby;
 mod transactions;
 
 pub(crate) use bucket::{BucketRequests, BucketStats, WriterStats};
@@ -30,4 +31,5 @@ pub use registry::Metrics;
 pub use requests::{Connection, MethodMetrics, Protocol, RequestMetrics};
 pub(crate) use requests::{ConnectionMetrics, FetchMetrics};
 pub(crate) use schema_registry::RegistryStats;
+pub(crate) use standby::standby_metrics;
 pub(crate) use transactions::{TransactionEnd, TransactionStats};

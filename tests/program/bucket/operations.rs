@@ -3,7 +3,7 @@
 use super::support::{ALL, JSON_BODY, Server, assert_fails, command_in, exit, lines, printed};
 use crate::broker::support::{block_on, until_tick, write_private};
 use crate::kafka::{Batch, Record};
-use crate::servers::proglog;
+use crate::servers::{Servers, proglog};
 use crate::serving::Serving;
 
 const ANY_PORTS: &str = "--http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0";
@@ -142,6 +142,58 @@ fn a_server_that_has_lost_its_disk_is_told_to_restore_and_sees_what_a_takeover_d
 
     server.run(command_in(&said)).success();
     assert_eq!(printed(server.run("--dir NEW_DIR --log t --output json info"))["records"], 15);
+}
+
+#[test]
+fn a_takeover_by_a_standby_replaces_the_logs_that_it_has_and_drops_only_the_others() {
+    let mut server = Server::start();
+    server.append(0..5);
+    server.on_server("backup standby").success();
+    server.on_server("topics create newer").success();
+    server.kafka().produce("newer", &Batch::of(&[Record::of(b"lost")]).encode()).expect("stored");
+    server.flush();
+    server.stop();
+
+    std::fs::remove_dir_all(server.servers.log_dir(0)).expect("removed");
+    server.on_directory("restore standby").success();
+    server.start_again();
+    let replaced = "replaces that backup's offsets 0 to 4 of t";
+    let said = assert_fails(server.on_server("bucket take-over"), exit::USAGE, replaced);
+    assert!(said.contains("that it lacks are lost"), "{said}");
+    let dropped = Vec::from_iter(said.lines().filter(|line| line.contains("drops")));
+    assert!(matches!(dropped[..], [line] if line.ends_with("of newer")), "{said}");
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_fenced_cluster_fails_its_check_on_every_node_but_an_outage_of_the_bucket_does_not() {
+    // The standalone server only supplies the bucket, and runs the commands.
+    let server = Server::start();
+    let url = server.s3.url("cluster");
+    let mut cluster = Servers::stopped(&["--bucket", &url]);
+    cluster.env = server.s3.env();
+    let cluster = block_on(cluster.start_first(3));
+    let ask = |words: &str| block_on(cluster.run(0, words));
+    let is_well = || ask("cluster status --check").ok();
+    until_tick("a first backup", || ask("bucket flush").ok());
+
+    server.run(&format!("--dir new restore {url} --take-over --yes")).success();
+    let info = printed(server.run("--dir new --output json info"));
+    assert!(info["backup"]["as_of"].is_string(), "{info}");
+    block_on(cluster.append(&["late"]));
+    assert!(ask("bucket flush").is_err());
+    for number in 0..3 {
+        block_on(cluster.wait_for_problem(number, "is fenced"));
+    }
+    block_on(cluster.append(&["later"]));
+    ask("bucket take-over --yes").expect("taken back");
+    until_tick("the check passes again", is_well);
+
+    server.deny_access();
+    block_on(cluster.append(&["unsaved"]));
+    assert!(ask("bucket flush --retry-for 0s").is_err());
+    let leader = block_on(cluster.leader());
+    until_tick("the check passes", || block_on(cluster.run(leader, "cluster status --check")).ok());
 }
 
 /// Otherwise the records would begin to count at some later flush, and displace others without an append.

@@ -93,13 +93,13 @@ fn folder_of(dir: &Path, log: &str) -> PathBuf {
     found.expect("a log").path()
 }
 
-/// Leaves out the note of where the source begins, which only informs.
+/// Leaves out the notes of where the source begins and of the copy's time, which only inform.
 fn files(dir: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
     let mut found = BTreeMap::new();
     for path in dir.read_dir().expect("a directory").map(|entry| entry.expect("a name").path()) {
         if path.is_dir() {
             found.extend(files(&path));
-        } else if !path.ends_with("logs/source-starts") {
+        } else if !path.ends_with("logs/source-starts") && !path.ends_with("logs/as-of") {
             let modified = path.metadata().and_then(|it| it.modified()).expect("a time");
             found.insert(path.clone(), (fs::read(path).expect("a file"), modified));
         }

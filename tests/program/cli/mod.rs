@@ -35,6 +35,7 @@
 //! - `imported_times`: the times that records name themselves
 //! - `backup` and `backup_losses`: copies of a directory and of a server, also after its files were removed
 //! - `backup_sequences`: what a backup prunes, and what it reports, after several mishaps
+//! - `standby`: a copy's time, and the warning and the metrics of `backup --follow`
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
@@ -84,6 +85,7 @@ mod retries;
 mod rotation;
 mod server;
 mod signals;
+pub(crate) mod standby;
 mod streams;
 pub(crate) mod support;
 mod terminal;

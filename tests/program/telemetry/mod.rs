@@ -34,6 +34,7 @@ pub(crate) async fn scrapes_with_all_metrics() -> String {
     scrapes.push_str(&crate::health::scrub::metrics_with_damage().await);
     scrapes.push_str(&crate::restoring::space::metrics_with_abandoned_restore().await);
     scrapes.push_str(&crate::registry::metrics().await);
+    scrapes.push_str(&crate::cli::standby::metrics());
     let nodes = Nodes::bootstrap(&["a"]).await;
     nodes.leader().await;
     scrapes.push_str(&nodes.scrape(0));

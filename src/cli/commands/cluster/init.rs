@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::hints::start_line;
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::copy_time;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, quoted};
@@ -58,6 +59,7 @@ pub(super) fn run(
         created => created,
     };
     let created = created.map_err(|error| explain(&error, &context.dir))?;
+    copy_time::note_removal(context);
     let cluster = format!("{:016x}", created.membership.cluster);
     let first_offset = created.offsets.start.0;
     if context.is_json() {

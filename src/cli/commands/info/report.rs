@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::cli::reporting::applied_settings::AppliedSettings;
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::copy_time::CopyTime;
 use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes, is_zero};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::node::wal::MemberLog;
@@ -72,6 +73,9 @@ pub(super) struct Info {
     /// `None` if the server is too old to say, or if the catalog can't be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) rollback: Option<RollbackStatus>,
+    /// How current the directory is, if it is a copy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) backup: Option<CopyTime>,
 }
 
 /// Fields that only a server has.
@@ -152,6 +156,7 @@ impl Info {
             writer: log.has_writer(),
             serving: None,
             rollback: None,
+            backup: logs.as_of().map(CopyTime::from),
         })
     }
 
@@ -179,7 +184,8 @@ impl Info {
         let limit = self.size_limit.as_ref().map(|limit| ("size limit", limit.to_string()));
         let backlog = self.backlog.clone().map(|text| ("backlog", text));
         let settings = self.applied_settings.iter().flat_map(AppliedSettings::rows);
-        let rows = rows.into_iter().chain(settings).chain(limit).chain(backlog);
+        let backup = self.backup.as_ref().map(|time| ("backup", time.sentence.clone()));
+        let rows = rows.into_iter().chain(settings).chain(limit).chain(backlog).chain(backup);
         let head = [place].into_iter().chain(log).chain(self.offset_rows());
 
         for (name, value) in head.chain(rows).chain(serving).chain(rollback).chain(others) {

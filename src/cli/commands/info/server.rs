@@ -131,6 +131,7 @@ impl Info {
             damaged: log.n_damaged,
             writer: true,
             rollback: None,
+            backup: None,
             serving: Some(Serving {
                 durability: log.durability.as_str(),
                 max_record_bytes: log.max_record_bytes,

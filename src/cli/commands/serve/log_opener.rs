@@ -8,7 +8,8 @@ use tokio::task;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::{Failure, failed};
-use crate::cli::reporting::node_advice;
+use crate::cli::reporting::logging::LIFECYCLE;
+use crate::cli::reporting::{copy_time, node_advice};
 use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
 use crate::log::{Log, LogConfig, LogError};
@@ -148,6 +149,10 @@ impl LocalOpener {
             for corruption in &log.recovery().damage {
                 tracing::warn!("damaged: {corruption}");
             }
+        }
+
+        if let Some(sentence) = copy_time::remove(&self.dir) {
+            tracing::info!(target: LIFECYCLE, "{sentence}");
         }
 
         let dir = self.dir;

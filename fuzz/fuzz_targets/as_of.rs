@@ -1,0 +1,4 @@
+//! The file in which a copy states its time.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| proglog::fuzzing::as_of(bytes));

@@ -1,0 +1,84 @@
+//! Decides up to which time a copy lacks no record, and which logs hold that time back.
+//!
+//! A log has *stalled* if a pass has failed to copy its new records, or if the copy has it and a flag or an ACL leaves it
+//! out. A log that only lacks old records, or that the source no longer has, hasn't stalled.
+
+use std::collections::BTreeSet;
+
+use super::{BackupPass, Finished};
+use crate::backup::error::BackupError;
+use crate::backup::outcome::Outcome;
+use crate::backup::source;
+use crate::log::copies::backup::as_of::AsOf;
+use crate::log::{LogEntry, LogName};
+
+impl BackupPass<'_> {
+    /// Stores the time that the source had before the cut was read, unless a log has stalled. The backup must have that
+    /// cut. The pass was to copy the logs `selected`, and has left out the logs `excluded`.
+    pub(super) fn store_time(
+        &self,
+        of_source: AsOf,
+        selected: &[LogName],
+        excluded: &[LogEntry],
+        finished: &[Finished],
+        outcome: &Outcome,
+    ) -> Result<(), BackupError> {
+        let current = finished.iter().filter(|log| log.is_complete).map(|log| &log.entry.name);
+        let current = BTreeSet::from_iter(current);
+        let failed = outcome.failures.iter().filter_map(BackupError::log);
+        let mut stalled = BTreeSet::from_iter(failed.filter(|log| !current.contains(log)).cloned());
+        stalled.extend(outcome.hidden.iter().cloned());
+
+        // Each of the copy's other logs is either left out, or gone from the source.
+        let mut as_of = of_source;
+        let catalog = self.own(self.backup.catalog())?;
+        let selected = BTreeSet::from_iter(selected);
+        let excluded_ids = BTreeSet::from_iter(excluded.iter().map(|log| log.id));
+        let is_begun =
+            |own: &&LogEntry| !own.name.is_default() || self.backup.has_default_records();
+        let is_other =
+            |own: &&LogEntry| !selected.contains(&own.name) && !stalled.contains(&own.name);
+        let others = Vec::from_iter(catalog.logs().filter(is_begun).filter(is_other));
+        let is_deleted = |own: &LogEntry| {
+            self.options.selects(&own.name)
+                || !excluded_ids.contains(&own.id) && source::has_deleted(self.source, own)
+        };
+        for own in others {
+            let logs = if is_deleted(own) { &mut as_of.deleted } else { &mut stalled };
+            logs.insert(own.name.clone());
+        }
+
+        if !stalled.is_empty() {
+            as_of.time_us = as_of.time_us.min(self.time_of_stalled(&stalled));
+        }
+        let never_copied = excluded.iter().filter(|log| !stalled.contains(&log.name));
+        as_of.excluded.extend(never_copied.map(|log| log.name.clone()));
+        as_of.only = self.options.only.clone().or(as_of.only);
+        as_of.deleted.retain(|log| catalog.get(log).is_ok());
+        as_of.stalled.retain(|log| self.options.selects(log));
+        as_of.stalled.extend(stalled);
+        self.own(self.backup.put_as_of(&as_of))
+    }
+
+    /// Notes a log that has kept the whole backup at its previous cut.
+    pub(super) fn store_overtaken(&self, log: &LogName) -> Result<(), BackupError> {
+        let mut as_of = self.backup.as_of().unwrap_or_default();
+        as_of.time_us = self.time_of_stalled(&BTreeSet::from([log.clone()]));
+        as_of.stalled.insert(log.clone());
+        self.own(self.backup.put_as_of(&as_of))
+    }
+
+    /// The copy's previous time, unless that didn't include one of these logs.
+    fn time_of_stalled(&self, stalled: &BTreeSet<LogName>) -> Option<u64> {
+        let previous = self.backup.as_of()?;
+        let was_left_out = |log: &LogName| {
+            previous.excluded.contains(log)
+                || previous.only.as_ref().is_some_and(|only| !only.covers(log))
+        };
+        if stalled.difference(&previous.stalled).any(was_left_out) {
+            None
+        } else {
+            previous.time_us
+        }
+    }
+}

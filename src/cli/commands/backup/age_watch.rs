@@ -1,0 +1,107 @@
+//! Warns while the copy of `backup --follow` is old. It has a thread of its own, since a pass may hang in a call.
+
+use std::path::Path;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::cli::reporting::copy_time;
+use crate::cli::reporting::failure::{Failure, failed};
+use crate::log::copies::backup::as_of::AsOf;
+use crate::text::time::now_us;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const OLD_AGE: Duration = Duration::from_secs(30);
+const WARNING_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// A copy has caught up once it is younger than this. The age rises and falls with each pass, so with a single limit,
+/// slow passes would each bring a warning.
+const YOUNG_AGE: Duration = Duration::from_secs(10);
+
+/// The thread ends when this is dropped.
+pub(super) struct AgeWatch {
+    _alive: mpsc::Sender<()>,
+}
+
+impl AgeWatch {
+    pub(super) fn start(backup: &Path) -> Result<AgeWatch, Failure> {
+        let backup = backup.to_owned();
+        let (alive, ended) = mpsc::channel();
+        let watch = move || {
+            let begun = Instant::now();
+            let mut warnings = Warnings::default();
+            while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                let as_of = copy_time::read(&backup).unwrap_or_default();
+                if let Some(warning) = warnings.next(&as_of, age(&as_of), begun.elapsed()) {
+                    tracing::warn!("{warning}");
+                }
+            }
+        };
+        let spawned = thread::Builder::new().name("proglog-age".into()).spawn(watch);
+        spawned.map_err(|error| failed("start the thread that watches the copy's age", &error))?;
+        Ok(AgeWatch { _alive: alive })
+    }
+}
+
+/// `None` if the copy has no time.
+pub(super) fn age(as_of: &AsOf) -> Option<Duration> {
+    as_of.time_us.map(|time_us| Duration::from_micros(now_us().saturating_sub(time_us)))
+}
+
+/// Decides when to warn.
+#[derive(Default)]
+struct Warnings {
+    /// How long the command had run at the last warning, unless the copy has caught up since.
+    warned_at: Option<Duration>,
+}
+
+impl Warnings {
+    /// What to say about a copy of this `age`, after the command has run for `running`.
+    fn next(&mut self, as_of: &AsOf, age: Option<Duration>, running: Duration) -> Option<String> {
+        if age.is_some_and(|age| age < YOUNG_AGE) {
+            self.warned_at.take()?;
+            return Some("the copy has caught up with its source".to_owned());
+        }
+        let is_due = self.warned_at.is_none_or(|last| running >= last + WARNING_INTERVAL);
+        if age.unwrap_or(running) < OLD_AGE || !is_due {
+            return None;
+        }
+
+        self.warned_at = Some(running);
+        let cause = match as_of.stalled.is_empty() {
+            true => ". Its source can't be reached, is slow to copy, or isn't current itself",
+            false => "",
+        };
+        Some(format!("the copy is behind: it is {}{cause}", copy_time::sentence(as_of)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds of a run of 700 at which something is said about a copy whose age is `age_at` that second.
+    fn said_at(age_at: impl Fn(u64) -> Option<u64>) -> Vec<u64> {
+        let mut warnings = Warnings::default();
+        let says = |second: &u64| {
+            let age = age_at(*second).map(Duration::from_secs);
+            warnings.next(&AsOf::default(), age, Duration::from_secs(*second)).is_some()
+        };
+        (1..700).filter(says).collect()
+    }
+
+    #[test]
+    fn an_old_copy_gets_a_warning_after_30_seconds_and_then_every_five_minutes() {
+        assert!(said_at(|_| Some(29)).is_empty());
+        assert_eq!(said_at(Some), [30, 330, 630]);
+        assert_eq!(said_at(|_| None), [30, 330, 630]);
+        assert_eq!(said_at(|second| Some(3600 + second)), [1, 301, 601]);
+    }
+
+    #[test]
+    fn each_outage_gets_its_warning_but_not_each_slow_pass() {
+        let outages = |second| Some(if second < 200 { second % 100 } else { 0 });
+        assert_eq!(said_at(outages), [30, 100, 130, 200]);
+        assert_eq!(said_at(|second| Some(20 + second % 20)), [10, 310, 610]);
+    }
+}

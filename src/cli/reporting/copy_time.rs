@@ -1,0 +1,95 @@
+//! Says how current a copy is: its time, and the logs that have stalled.
+
+use std::path::Path;
+
+use serde::Serialize;
+
+use super::context::Context;
+use crate::log::CatalogReader;
+use crate::log::copies::backup::as_of::AsOf;
+use crate::text::time::{display_time, now_us};
+use crate::text::words::{counted, named_up_to};
+
+/// The most stalled logs that a sentence names. JSON has them all.
+const MAX_NAMED_LOGS: usize = 10;
+
+/// A copy's time as `info` shows it.
+#[derive(Debug, Serialize)]
+pub(crate) struct CopyTime {
+    /// `null` if the time is unknown.
+    as_of: Option<String>,
+    stalled: Vec<String>,
+    #[serde(skip)]
+    pub(crate) sentence: String,
+}
+
+impl From<AsOf> for CopyTime {
+    fn from(as_of: AsOf) -> CopyTime {
+        CopyTime {
+            as_of: as_of.time_us.map(display_time),
+            stalled: as_of.stalled.iter().map(ToString::to_string).collect(),
+            sentence: sentence(&as_of),
+        }
+    }
+}
+
+/// `as of 2027-01-04T17:50:00.000000Z (12 seconds ago)`, or `as of an unknown time`.
+pub(crate) fn describe(as_of: &AsOf, now_us: u64) -> String {
+    let Some(time_us) = as_of.time_us else { return "as of an unknown time".to_owned() };
+    let age = match now_us.saturating_sub(time_us) / 1_000_000 {
+        seconds @ ..120 => counted(seconds, "second"),
+        seconds @ ..7200 => counted(seconds / 60, "minute"),
+        seconds @ ..172_800 => counted(seconds / 3600, "hour"),
+        seconds => counted(seconds / 86_400, "day"),
+    };
+    format!("as of {} ({age} ago)", display_time(time_us))
+}
+
+/// `the log clicks has stalled, and the others are as of TIME`. `None` if no log has stalled.
+pub(crate) fn stalled(as_of: &AsOf) -> Option<String> {
+    let names = Vec::from_iter(as_of.stalled.iter().map(|log| log.as_str()));
+    let logs = named_up_to("log", &names, MAX_NAMED_LOGS)?;
+    let verb = if names.len() == 1 { "has" } else { "have" };
+    let others =
+        as_of.last_pass_us.map(|time| format!(", and the others are as of {}", display_time(time)));
+    Some(format!("the {logs} {verb} stalled{}", others.unwrap_or_default()))
+}
+
+/// The time and the stalled logs, to follow words such as "the copy is".
+pub(crate) fn sentence(as_of: &AsOf) -> String {
+    let time = describe(as_of, now_us());
+    match stalled(as_of) {
+        Some(stalled) => format!("{time}; {stalled}"),
+        None => time,
+    }
+}
+
+/// What a directory states about itself as a copy, if anything.
+pub(crate) fn read(dir: &Path) -> Option<AsOf> {
+    CatalogReader::open(dir).ok()?.as_of()
+}
+
+/// Prints the time of the command's directory, if that is a copy.
+pub(crate) fn note(context: &Context) {
+    if let Some(as_of) = read(&context.root) {
+        context.note(&format!("this copy is {}", sentence(&as_of)));
+    }
+}
+
+/// Removes the time from a copy that has got a writer of its own, and returns the sentence that says so.
+pub(crate) fn remove(dir: &Path) -> Option<String> {
+    match CatalogReader::open(dir).and_then(|reader| reader.take_as_of()) {
+        Ok(as_of) => Some(format!("this directory was a copy {}", sentence(&as_of?))),
+        Err(error) => {
+            tracing::warn!("backups of this directory will seem older than they are: {error}");
+            None
+        }
+    }
+}
+
+/// Like [`remove`], and prints that sentence.
+pub(crate) fn note_removal(context: &Context) {
+    if let Some(sentence) = remove(&context.root) {
+        context.note(&sentence);
+    }
+}

@@ -1,0 +1,158 @@
+//! The file `logs/as-of`, in which a copy states the time up to which its logs lack no record.
+//!
+//! Invariants
+//! - The time was read before the source's catalog, and is stored after the copy's. So a crash leaves an older time,
+//!   never a newer one.
+//! - A damaged file means an unknown time. Older versions ignore the file.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+
+use super::BackupDir;
+use super::source_starts::{read_notes, write_notes};
+use crate::log::base::format::checksum;
+use crate::log::base::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
+use crate::log::base::types::{LogError, LogName};
+use crate::log::handles::catalog_reader::CatalogReader;
+
+const FILE: &str = "as-of";
+
+/// An empty file in `logs/`, which tells a backup that has got a writer of its own from one that an older version has
+/// made. Neither has a time, but only the first is as new as its records.
+const SERVED_FILE: &str = "served";
+
+/// How current a copy is. The default value knows nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct AsOf {
+    /// The copy's time, in Unix microseconds: when the last pass began in which no log stalled.
+    pub(crate) time_us: Option<u64>,
+    /// When the last pass began. That is the time of the logs that haven't stalled.
+    pub(crate) last_pass_us: Option<u64>,
+    /// The logs that have failed in the last pass, or that the copy has and that pass has left out.
+    pub(crate) stalled: BTreeSet<LogName>,
+    /// The logs of the source that `--exclude` leaves out, and that the copy doesn't have.
+    pub(crate) excluded: BTreeSet<LogName>,
+    /// The log or topic of `--log`. The source's other logs aren't listed in `excluded`.
+    pub(crate) only: Option<LogName>,
+    /// The logs that the source no longer has, and that the copy still has.
+    pub(crate) deleted: BTreeSet<LogName>,
+    /// Whether the source has stored users or ACL rules, which no copy gets.
+    pub(crate) has_stored_access: bool,
+}
+
+impl AsOf {
+    /// A source that has all its records at this time.
+    pub(crate) fn at(time_us: u64) -> AsOf {
+        AsOf { time_us: Some(time_us), last_pass_us: Some(time_us), ..AsOf::default() }
+    }
+
+    pub(crate) fn encode(&self) -> String {
+        let mut lines = Vec::new();
+        lines.extend(self.time_us.map(|time| format!("time {time}\n")));
+        lines.extend(self.last_pass_us.map(|time| format!("last-pass {time}\n")));
+        lines.extend(self.stalled.iter().map(|log| format!("stalled {log}\n")));
+        lines.extend(self.excluded.iter().map(|log| format!("excluded {log}\n")));
+        lines.extend(self.only.iter().map(|log| format!("only {log}\n")));
+        lines.extend(self.deleted.iter().map(|log| format!("deleted {log}\n")));
+        lines.push(format!("stored-access {}\n", self.has_stored_access));
+
+        let text = lines.concat();
+        format!("{text}{}", checksum_line(&text))
+    }
+
+    /// `None` if the text is damaged. Lines that a later version has added are skipped.
+    pub(crate) fn decode(text: &str) -> Option<AsOf> {
+        let (lines, last_line) = text.split_at(text.rfind("checksum ")?);
+        if last_line != checksum_line(lines) {
+            return None;
+        }
+
+        let mut as_of = AsOf::default();
+        for line in lines.lines() {
+            let (key, value) = line.split_once(' ')?;
+            match key {
+                "time" => as_of.time_us = Some(value.parse().ok()?),
+                "last-pass" => as_of.last_pass_us = Some(value.parse().ok()?),
+                "stalled" => as_of.stalled.extend([LogName::new(value).ok()?]),
+                "excluded" => as_of.excluded.extend([LogName::new(value).ok()?]),
+                "only" => as_of.only = Some(value.parse().ok()?),
+                "deleted" => as_of.deleted.extend([LogName::new(value).ok()?]),
+                "stored-access" => as_of.has_stored_access = value.parse().ok()?,
+                _ => {}
+            }
+        }
+        Some(as_of)
+    }
+}
+
+fn checksum_line(text: &str) -> String {
+    format!("checksum {:08x}\n", checksum::of(text.as_bytes()))
+}
+
+/// Whether a folder has a file of this name, or may have one that can't be examined.
+fn may_have(dir: &LogDir, name: &str) -> bool {
+    let is_missing = |kind| matches!(kind, ErrorKind::NotFound | ErrorKind::NotADirectory);
+    !dir.fs.is_dir(&dir.path.join(name)).is_err_and(|error| is_missing(error.kind()))
+}
+
+impl CatalogReader {
+    /// What this directory states about itself as a copy. `None` if it states nothing.
+    pub(crate) fn as_of(&self) -> Option<AsOf> {
+        let folder = &self.file.folder;
+        if !may_have(&folder.dir, FILE) {
+            return None;
+        }
+        let text = read_notes(folder, FILE).unwrap_or_default();
+        Some(AsOf::decode(&text).unwrap_or_default())
+    }
+
+    /// How current this directory is at `now_us`, as the source of a backup.
+    pub(crate) fn as_of_source(&self, now_us: u64) -> AsOf {
+        match self.as_of() {
+            // A node's directory may lag behind its cluster.
+            _ if self.check_standalone().is_err() => AsOf::default(),
+            Some(as_of) => as_of,
+            None if self.is_unserved_backup() => AsOf::default(),
+            None => AsOf::at(now_us),
+        }
+    }
+
+    fn is_unserved_backup(&self) -> bool {
+        let folder = &self.file.folder;
+        (may_have(&folder.root, BACKUP_ID_FILE) || may_have(&folder.root, KAFKA_SOURCE_FILE))
+            && !may_have(&folder.dir, SERVED_FILE)
+    }
+
+    /// Removes the time from a copy that gets records of its own, since its backups would inherit that time. Returns
+    /// what the copy has stated. The caller holds the directory's lock.
+    pub(crate) fn take_as_of(&self) -> Result<Option<AsOf>, LogError> {
+        let folder = &self.file.folder;
+        let as_of = self.as_of();
+        if as_of.is_some() {
+            folder.dir.remove_if_there(&folder.dir.path.join(FILE))?;
+            folder.dir.sync()?;
+        }
+        if self.is_unserved_backup() {
+            // A full disk must not stop a server. Without the file, backups of this directory merely have no time.
+            let _ = folder
+                .create(&folder.dir)
+                .and_then(|()| write_notes(folder, SERVED_FILE, [].into_iter()));
+        }
+        Ok(as_of)
+    }
+}
+
+impl BackupDir {
+    pub(crate) fn as_of(&self) -> Option<AsOf> {
+        self.logs.catalog().as_of()
+    }
+
+    /// Replaces the file atomically and durably. The records and the catalog that it vouches for have to be durable.
+    pub(crate) fn put_as_of(&self, as_of: &AsOf) -> Result<(), LogError> {
+        let folder = &self.logs.catalog().file.folder;
+        if !folder.exists()? {
+            folder.create(&folder.dir)?;
+        }
+        write_notes(folder, FILE, [as_of.encode()].into_iter())
+    }
+}

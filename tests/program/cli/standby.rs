@@ -1,0 +1,248 @@
+//! A copy's time: which commands print, inherit and remove it, and how `backup --follow` reports its age.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::process::{Child, ChildStderr, Stdio};
+use std::time::Duration;
+
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use crate::cli::logs::assert_fails;
+use crate::cli::support::Place;
+use crate::servers::Servers;
+use crate::waiting::poll_until;
+
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// What `info` says about a directory as a copy.
+fn stated(place: &Place, dir: &str) -> Value {
+    let info = place.run_bare(&format!("-d {dir} info --output json")).success();
+    serde_json::from_str::<Value>(&info).expect("JSON")["backup"].take()
+}
+
+/// Times of this format sort like text.
+fn time(place: &Place, dir: &str) -> String {
+    stated(place, dir)["as_of"].as_str().expect("a time").to_owned()
+}
+
+/// A source with two topics, and its backup `copy`.
+fn backed_up() -> Place {
+    let place = Place::new();
+    for topic in ["orders", "clicks"] {
+        place.run(&format!("topics create {topic}")).success();
+        place.run_with(&format!("append --topic {topic}"), b"1\n").success();
+    }
+    place.run("backup copy").success();
+    place
+}
+
+/// A running `backup --follow` with metrics.
+struct Follower {
+    child: Child,
+    said: BufReader<ChildStderr>,
+    address: String,
+}
+
+impl Follower {
+    fn start(place: &Place, flags: &str) -> Follower {
+        let words = format!("backup copy --follow --metrics-addr 127.0.0.1:0{flags}");
+        let mut command = place.command(words.split(' '));
+        let mut child = command.stdout(Stdio::null()).spawn().expect("proglog starts");
+        let said = BufReader::new(child.stderr.take().expect("a pipe"));
+        let mut follower = Follower { child, said, address: String::new() };
+        let line = follower.wait_for_line("http://");
+        follower.address = line.split('/').nth(2).expect("an address").to_owned();
+        follower
+    }
+
+    fn wait_for_line(&mut self, words: &str) -> String {
+        let mut lines = self.said.by_ref().lines().map_while(Result::ok);
+        lines.find(|line| line.contains(words)).expect(words)
+    }
+
+    fn get(&self, path: &str) -> String {
+        let mut stream = TcpStream::connect(&self.address).expect("a connection");
+        write!(stream, "GET {path} HTTP/1.1\r\nHost: standby\r\n\r\n").expect("sent");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("text");
+        response
+    }
+
+    fn metric(&self, name: &str) -> f64 {
+        let scrape = self.get("/metrics");
+        let prefix = format!("proglog_backup_{name} ");
+        let value = scrape.lines().find_map(|line| line.strip_prefix(&prefix));
+        value.expect(&scrape).parse().expect("a number")
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// One scrape of a follower.
+pub(crate) fn metrics() -> String {
+    let place = backed_up();
+    let response = Follower::start(&place, "").get("/metrics");
+    response.split_once("\r\n\r\n").expect("a body").1.to_owned()
+}
+
+#[test]
+fn commands_print_the_time_and_the_stalled_logs_and_copies_inherit_them() {
+    let place = backed_up();
+    let whole = time(&place, "copy");
+    place.run("backup copy --exclude clicks").success();
+    let expected = json!({"as_of": whole, "stalled": ["clicks"]});
+    assert_eq!(stated(&place, "copy"), expected);
+
+    place.run_bare("-d copy backup second").success();
+    assert_eq!(stated(&place, "second"), expected);
+    for words in ["-d copy info", "-d copy verify", "-d new restore second", "-d new verify --all"]
+    {
+        let run = place.run_bare(words);
+        let said = [run.stderr.clone(), run.success()].concat();
+        assert!(said.contains(&whole) && said.contains("clicks has stalled"), "{words}: {said}");
+    }
+    assert_eq!(stated(&place, "new"), expected);
+}
+
+#[test]
+fn a_copy_that_gets_a_writer_loses_its_time_and_its_backups_are_current() {
+    let place = backed_up();
+    for writer in ["serve", "append", "append --topic orders"] {
+        place.run_bare("-d copy backup own").success();
+        let old = time(&place, "own");
+        fs::remove_dir_all(place.log()).expect("removed");
+        fs::rename(place.log().with_file_name("own"), place.log()).expect("renamed");
+
+        let said = match writer {
+            "serve" => place.serve().stop(Signal::TERM).1,
+            _ => place.run_with(writer, b"2\n").stderr,
+        };
+        assert!(said.contains(&old), "{writer}: {said}");
+        assert_eq!(stated(&place, "log"), Value::Null);
+        let later = format!("after-{}", writer.len());
+        place.run(&format!("backup {later}")).success();
+        assert!(time(&place, &later) > old, "{writer}");
+    }
+}
+
+#[test]
+fn a_copy_has_no_time_unless_its_source_is_known_to_be_current() {
+    let place = backed_up();
+    let unknown = json!({"as_of": null, "stalled": []});
+
+    // A server's files may be an old snapshot.
+    place.run_bare("-d restored restore log").success();
+    assert_eq!(stated(&place, "restored"), unknown);
+
+    place.run_bare("-d node restore copy").success();
+    let said = place.run_bare("-d node cluster init --node-name a").stderr;
+    assert!(said.contains(&time(&place, "copy")), "{said}");
+    assert_eq!(stated(&place, "node"), Value::Null);
+    place.run_bare("-d node backup of-node").success();
+    assert_eq!(stated(&place, "of-node"), unknown);
+
+    let file = place.log().with_file_name("copy/logs/as-of");
+    let text = fs::read_to_string(&file).expect("a file");
+    fs::write(&file, text.replace("time 1", "time 2")).expect("written");
+    assert_eq!(stated(&place, "copy"), unknown);
+    place.run_bare("-d copy verify").success();
+
+    // Older versions make backups without the file.
+    fs::remove_file(&file).expect("removed");
+    place.run_bare("-d copy backup of-older").success();
+    assert_eq!(stated(&place, "of-older"), unknown);
+}
+
+#[test]
+fn a_topic_that_the_source_has_deleted_has_not_stalled() {
+    let place = backed_up();
+    place.run("topics delete clicks --yes").success();
+    for flags in ["", " --log orders", " --exclude clicks"] {
+        let before = time(&place, "copy");
+        place.run(&format!("backup copy{flags}")).success();
+        assert!(time(&place, "copy") > before, "{flags}");
+        let text = fs::read_to_string(place.log().with_file_name("copy/logs/as-of"));
+        assert!(text.expect("a file").contains("deleted clicks\n"), "{flags}");
+    }
+}
+
+#[test]
+fn a_follower_serves_its_age_and_names_no_topic() {
+    let place = backed_up();
+    let follower = Follower::start(&place, " --exclude clicks");
+    poll_until("a log has stalled", PAUSE, || follower.metric("stalled_logs") > 0.0);
+    let age = follower.metric("age_seconds");
+    poll_until("the age rises", PAUSE, || follower.metric("age_seconds") > age + 1.0);
+    assert!(!follower.get("/metrics").contains("clicks"));
+    assert!(follower.get("/").starts_with("HTTP/1.1 404"));
+    drop(follower);
+
+    fs::remove_file(place.log().with_file_name("copy/logs/as-of")).expect("removed");
+    let follower = Follower::start(&place, " --exclude clicks");
+    assert!(follower.get("/metrics").contains("proglog_backup_age_seconds +Inf\n"));
+    drop(follower);
+
+    let follower = Follower::start(&place, "");
+    poll_until("the copy has a time", PAUSE, || follower.metric("age_seconds").is_finite());
+    let first = time(&place, "copy");
+    poll_until("an idle source keeps the copy young", PAUSE, || time(&place, "copy") > first);
+}
+
+#[test]
+fn metrics_need_a_follower_and_a_free_port() {
+    let place = backed_up();
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let words = format!("backup other --metrics-addr {}", taken.local_addr().expect("an address"));
+    assert_fails(place.run(&words), 2, "needs --follow");
+    assert_fails(place.run(&format!("{words} --follow")), 1, "can't listen");
+    assert_fails(place.run_bare(&format!("{words} --follow --kafka 127.0.0.1:1")), 2, "no time");
+    assert!(!place.log().with_file_name("other").exists());
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_follower_warns_while_its_source_hangs() {
+    let place = backed_up();
+    let server = place.serve();
+    let before = time(&place, "copy");
+    let mut follower = Follower::start(&place, &format!(" --server {}", server.grpc));
+    poll_until("a pass has ended", PAUSE, || time(&place, "copy") > before);
+
+    server.signal(Signal::STOP);
+    follower.wait_for_line("the copy is behind");
+    assert!(follower.metric("age_seconds") >= 30.0);
+    server.signal(Signal::CONT);
+    follower.wait_for_line("has caught up");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
+async fn a_node_that_is_cut_off_never_advances_the_time() {
+    let servers = Servers::start().await;
+    for is_leader in [true, false] {
+        servers.append(&["record"]).await;
+        let leader = servers.leader().await;
+        let asked = if is_leader { leader } else { (leader + 1) % 3 };
+        let place = Place::new();
+        let follower = Follower::start(&place, &format!(" --server {}", servers.grpc[asked]));
+        poll_until("the copy has a time", PAUSE, || follower.metric("age_seconds").is_finite());
+
+        let others = || (0..3).filter(|number| *number != asked);
+        others().for_each(|number| servers.signal(number, Signal::STOP));
+        // A source that sent its catalog without a quorum would keep the copy young for good.
+        poll_until("the copy grows old", PAUSE, || follower.metric("age_seconds") > 10.0);
+        let held = time(&place, "copy");
+        poll_until("it stays old", PAUSE, || follower.metric("age_seconds") > 15.0);
+        assert_eq!(time(&place, "copy"), held);
+
+        others().for_each(|number| servers.signal(number, Signal::CONT));
+        poll_until("the time advances again", PAUSE, || time(&place, "copy") > held);
+    }
+}
