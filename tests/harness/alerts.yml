@@ -240,6 +240,24 @@ tests:
       - expr: count by (instance) (ALERTS{alertname="ProglogBackupUnitFailed", alertstate="firing"})
         eval_time: 1m
         exp_samples: [{labels: '{instance="a"}', value: 1}]
+  - name: a standby raises an alert if it is five minutes old or has no time, also between its restarts
+    interval: 1m
+    input_series:
+      # Standby a gets over an outage of four minutes, b is cut off, c has no time, and d is mostly down.
+      - {series: 'proglog_backup_age_seconds{instance="a"}', values: '1 61 121 181 241 1x5'}
+      - {series: 'proglog_backup_age_seconds{instance="b"}', values: '1+60x10'}
+      - {series: 'proglog_backup_age_seconds{instance="c"}', values: 'Inf Inf Inf Inf Inf Inf Inf Inf Inf'}
+      - {series: 'proglog_backup_age_seconds{instance="d"}', values: '1 stale _ _ _ _ 361 stale _'}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="ProglogStandbyBehind", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: [{labels: '{instance="c"}', value: 1}]
+      - expr: count by (instance) (ALERTS{alertname="ProglogStandbyBehind", alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{instance="b"}', value: 1}
+          - {labels: '{instance="c"}', value: 1}
+          - {labels: '{instance="d"}', value: 1}
   - name: a backup in a bucket raises an alert if it is old or fenced, or has a problem that lasts
     interval: 1m
     input_series:

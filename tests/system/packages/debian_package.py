@@ -22,6 +22,7 @@ FILES = [
     "lib/systemd/system/proglog.service",
     "lib/systemd/system/proglog-backup.service",
     "lib/systemd/system/proglog-backup.timer",
+    "lib/systemd/system/proglog-standby.service",
     "usr/share/man/man1/proglog.1.gz",
     "usr/share/man/man1/proglog-dev.1.gz",
     "usr/share/bash-completion/completions/proglog",

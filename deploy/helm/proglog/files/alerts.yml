@@ -253,6 +253,14 @@ groups:
         annotations:
           summary: "The last backup on {{ $labels.instance }} has failed"
           description: "`journalctl -u proglog-backup` says why."
+      - alert: ProglogStandbyBehind
+        # From `backup --follow --metrics-addr`. A follower that starts while its source is down exits, and is started
+        # again, so most scrapes fail then. During the first copy the age is +Inf.
+        expr: last_over_time(proglog_backup_age_seconds[5m]) > 300
+        labels: {severity: critical}
+        annotations:
+          summary: "The standby {{ $labels.instance }} may lack the records of more than five minutes"
+          description: "Its source can't be reached, a log has stalled, or its first copy hasn't finished. `proglog -d DIR info` on the standby shows its time and the stalled logs, and its own messages say why."
   # Raft clusters. Each needs its own job label.
   - name: proglog-cluster
     rules:
