@@ -49,6 +49,17 @@ impl Outcome {
         self.may_recover || self.failures.len() < self.n_logs
     }
 
+    /// Adds the outcome of a step for further logs.
+    pub(super) fn add(&mut self, other: Outcome) {
+        let Outcome { n_logs, logs, failures, may_recover, hidden, cause_of_missing_ids } = other;
+        self.n_logs += n_logs;
+        self.logs.extend(logs);
+        self.failures.extend(failures);
+        self.may_recover |= may_recover;
+        self.hidden.extend(hidden);
+        self.cause_of_missing_ids = self.cause_of_missing_ids.or(cause_of_missing_ids);
+    }
+
     /// Adds what an `earlier` attempt of the same pass has changed.
     pub(super) fn add_earlier(&mut self, earlier: Vec<Copied>) {
         let positions =

@@ -6,6 +6,7 @@
 //!   that fails doesn't stop the others.
 //! - If the source differs from the backup and has no log or record in common with it, it may be the wrong source, and
 //!   the pass changes nothing.
+//! - Several logs may be checked or copied at once, but each step ends for all logs before the next one begins.
 
 mod check;
 mod copy;
@@ -13,6 +14,7 @@ mod cut;
 mod deletion;
 mod gaps;
 mod history;
+mod lanes;
 mod losses;
 mod missing_files;
 mod notes;
@@ -24,6 +26,7 @@ use std::mem;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use self::lanes::Budget;
 use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
@@ -54,6 +57,7 @@ pub(crate) struct BackupPass<'a> {
     created: Mutex<BTreeSet<LogId>>,
     /// The warnings that this run has given.
     warned: Mutex<BTreeSet<(LogId, Warning)>>,
+    transfers: Budget,
 }
 
 /// The warnings that a run gives only once for each log.
@@ -128,6 +132,8 @@ pub(crate) struct Checked {
 /// How far a copy could be compared with its source.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Compared {
+    /// The copy has only gaps, and so does its source at those offsets.
+    OnlyGaps,
     /// The copy and its source have no record in common.
     Nothing,
     /// The copy and its source have a record in common, but records after it are lost or damaged.
@@ -222,6 +228,7 @@ impl<'a> BackupPass<'a> {
             stop,
             created,
             warned: Mutex::default(),
+            transfers: Budget::default(),
         }
     }
 
@@ -376,17 +383,16 @@ impl<'a> BackupPass<'a> {
         logs.sort_by_key(|log| !log.name.is_default());
         outcome.n_logs = logs.len();
 
-        let mut checked = Vec::new();
-        let mut starts = Vec::new();
-        for log in &logs {
-            self.stop.check()?;
+        let results = self.in_lanes(Vec::from_iter(&logs), outcome, |log, outcome| {
             let entry = cut.map_or_else(|| self.source.with_cursors(log), |cut| Ok(cut.entry(log)));
             let result = entry.and_then(|entry| {
                 self.check(&entry, catalog).or_else(|failure| self.admit_lost_log(entry, failure))
             });
-            starts.extend(notes::source_start(&result).map(|start| (log.id, start)));
-            checked.extend(self.tolerate(log, result, outcome)?);
-        }
+            let start = notes::source_start(&result).map(|start| (log.id, start));
+            Ok((start, self.tolerate(log, result, outcome)?))
+        })?;
+        let starts = Vec::from_iter(results.iter().filter_map(|(start, _)| *start));
+        let mut checked = Vec::from_iter(results.into_iter().filter_map(|(_, log)| log));
 
         let deleted = self.check_source(catalog, &logs, outcome)?;
         let (replaced, deleted) = find_replaced(catalog, &logs, &checked, deleted);
@@ -413,10 +419,18 @@ impl<'a> BackupPass<'a> {
         if is_first {
             self.observer.begin_progress(checked.iter().map(Checked::n_missing).sum());
         }
-        let copied = checked.into_iter().map(|log| self.copy(log, is_first, outcome));
-        let finished = copied.filter_map(Result::transpose).collect();
+        // The other partitions of a topic are stored with the codec that its first one has put into the catalog.
+        let checked_names = checked.iter().map(|log| log.entry.name.clone());
+        let positions = BTreeMap::from_iter(checked_names.zip(0_usize..));
+        let (firsts, others): (Vec<_>, Vec<_>) =
+            checked.into_iter().partition(|log| log.entry.name.partition_number() == 0);
+        let copy = |log: Checked, outcome: &mut Outcome| self.copy(log, is_first, outcome);
+        let finished = [firsts, others].into_iter().map(|logs| self.in_lanes(logs, outcome, copy));
+        let finished: Result<Vec<_>, _> = finished.collect();
         self.observer.end_progress();
-        finished
+
+        outcome.logs.sort_by_key(|log| positions.get(&log.name));
+        Ok(finished?.into_iter().flatten().flatten().collect())
     }
 
     /// Converts the result of an operation on the backup's own files, as opposed to the source's.
@@ -461,8 +475,8 @@ impl<'a> BackupPass<'a> {
         let listed_ids = BTreeSet::from_iter(listed.iter().map(|log| log.id));
         let unlisted = selected.filter(|own| !listed_ids.contains(&own.id));
         let mut lacking = Vec::new();
-        for own in unlisted {
-            if source::has_deleted(self.source, own) {
+        for (own, is_deleted) in self.ask_if_deleted(unlisted.collect())? {
+            if is_deleted {
                 lacking.push(own.name.clone());
             } else if !own.name.is_default() || self.backup.has_default_records() {
                 if self.options.accepts_loss {
@@ -494,6 +508,16 @@ impl<'a> BackupPass<'a> {
         let listed_names = BTreeSet::from_iter(listed.iter().map(|log| &log.name));
         lacking.retain(|name| !listed_names.contains(name));
         Ok(lacking)
+    }
+
+    /// Pairs each of these logs of the backup with whether the source certainly lacks it.
+    fn ask_if_deleted<'l>(
+        &self,
+        logs: Vec<&'l LogEntry>,
+    ) -> Result<Vec<(&'l LogEntry, bool)>, BackupError> {
+        self.in_lanes(logs, &mut Outcome::default(), |log, _| {
+            Ok((log, source::has_deleted(self.source, log)))
+        })
     }
 
     /// Whether this run has yet to give this warning about a log. The caller then gives it.

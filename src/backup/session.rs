@@ -28,6 +28,8 @@ pub(crate) struct Options {
     pub(crate) prunes: bool,
     pub(crate) accepts_loss: bool,
     pub(crate) compresses: bool,
+    /// Whether several logs are checked and copied at once. That pays if the source is a server.
+    pub(crate) is_concurrent: bool,
     /// Whether this is a restore rather than a backup. A restore from a damaged source stays marked as incomplete,
     /// because it is meant to replace a lost directory.
     pub(crate) is_restore: bool,

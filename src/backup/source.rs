@@ -82,6 +82,8 @@ pub(crate) struct Bounds {
     /// The records below this offset were removed on purpose. Those from here to the log start offset are lost, so a
     /// backup may have their only copy.
     pub(crate) removed_to: Offset,
+    /// The average size of a record on a server's disk, or else 0.
+    pub(crate) record_bytes: u64,
     /// Damage that opening the log has found.
     pub(crate) damage: Option<BackupError>,
 }

@@ -5,6 +5,7 @@ mod bounds;
 pub(super) mod caller;
 #[cfg(feature = "program")]
 mod kafka_copy;
+mod lanes;
 mod races;
 mod set_aside;
 mod time;

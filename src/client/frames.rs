@@ -7,6 +7,9 @@ use super::{Client, ClientError};
 use crate::log::{FrameForm, Frames, Offset};
 use crate::wire::extended;
 
+/// How many large responses a backup waits for at once.
+const MAX_LARGE_TRANSFERS: u32 = 4;
+
 impl Client {
     /// The first frames of a range: at least one, unless it is empty or compacted. If a node can't read them from its
     /// disk, they come from another one.
@@ -37,7 +40,10 @@ impl Client {
         range: Range<Offset>,
         form: FrameForm,
     ) -> Result<Frames, ClientError> {
-        let response = self.request_frames(range, form, false).await?;
+        // Only a backup asks for whole batches, and several of its transfers share the connection.
+        let n_sharing = if form == FrameForm::Expanded { 1 } else { MAX_LARGE_TRANSFERS };
+        let client = self.with_call_timeout(self.call_timeout().saturating_mul(n_sharing));
+        let response = client.request_frames(range, form, false).await?;
         Ok(Frames {
             bytes: response.frames.into(),
             next: Offset(response.next_offset),

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::mpsc;
 use std::thread;
 
+use super::lanes::Share;
 use super::{BackupPass, Checked, Compared, Finished};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
@@ -67,7 +68,8 @@ impl BackupPass<'_> {
         let is_current = log.is_current() && !(is_first && is_packed);
         let Checked { entry, bounds, copied, compared, set_aside, may_prune, .. } = log;
         let had_records = copied.as_ref().is_some_and(|it| !it.is_empty());
-        let is_uncompared = had_records && compared < Compared::ToEnd;
+        let is_uncompared =
+            had_records && matches!(compared, Compared::Nothing | Compared::Beginning);
 
         let mut report =
             Copied { name: entry.name.clone(), is_uncompared, set_aside, ..Copied::default() };
@@ -247,7 +249,11 @@ impl BackupPass<'_> {
             report.n_lost += copy.offsets().end.since(next);
 
             let limit = end.min(outcomes.max_end);
-            let failure = match self.transfer(log, copy, limit, outcomes.next_number, report) {
+            let n_expected_bytes =
+                limit.since(copy.offsets().end).saturating_mul(bounds.record_bytes);
+            let share = self.transfers.take(n_expected_bytes);
+            let failure = match self.transfer(log, copy, limit, outcomes.next_number, share, report)
+            {
                 Err(failure) if failure.code() == "offset_out_of_range" => failure,
                 Err(failure) => {
                     report.n_lost += self.pass_missing_files(log, copy, limit, failure)?;
@@ -287,16 +293,21 @@ impl BackupPass<'_> {
         copy: &mut LogCopy,
         end: Offset,
         next_number: u64,
+        mut share: Share<'_>,
         report: &mut Copied,
     ) -> Result<(), BackupError> {
         let source = self.source;
         let form = copy.form();
         let mut from = copy.offsets().end;
+        // The share is kept until the last frames are written.
+        let share = &mut share;
         thread::scope(|scope| {
             let (sender, received) = mpsc::sync_channel(0);
             scope.spawn(move || {
                 while from < end {
                     let mut frames = source.frames_as(log, from..end, form);
+                    // The newest records may be larger than expected, or compressed on the source's disk.
+                    share.grow_to(frames.as_ref().map_or(0, |it| it.bytes.len() as u64));
                     let stops = frames.as_mut().is_ok_and(|it| it.stop_at_transaction(next_number));
                     let next = frames.as_ref().map_or(end, Frames::end);
                     let is_empty = stops && next == from;

@@ -93,7 +93,9 @@ impl BackupPass<'_> {
         outcomes: &SourceOutcomes,
     ) -> Result<Compared, BackupError> {
         let mut newest = None;
-        for window in windows(common.clone()) {
+        // A gap at the end of the copy may span millions of offsets, and each window takes a call.
+        let records_end = self.own(end_of_records(copy, common.clone()))?;
+        for window in windows(common.start..records_end) {
             newest = self.compare_window(log, copy, window)?;
             if newest.is_some() {
                 break;
@@ -104,7 +106,13 @@ impl BackupPass<'_> {
             Some(tail) => self.match_tail(log, copy, tail, outcomes)?,
             None => Compared::Beginning,
         };
-        Ok(if newest.is_some() { compared } else { Compared::Nothing })
+        Ok(match newest {
+            Some(_) => compared,
+            None if compared == Compared::ToEnd && records_end == copy.offsets().start => {
+                Compared::OnlyGaps
+            }
+            None => Compared::Nothing,
+        })
     }
 
     /// The first frames of a range of the source. `None` if they are damaged, or retention has just removed them.
@@ -220,6 +228,25 @@ fn intact_frames(copy: &LogCopy, range: Range<Offset>) -> Result<Option<Frames>,
         Err(LogError::Corrupt(_) | LogError::OutOfRange { .. }) => Ok(None),
         read => read.map(Some),
     }
+}
+
+/// The offset after the last record in a range of the backup, or else the range's start. Damage counts as a record.
+fn end_of_records(copy: &LogCopy, range: Range<Offset>) -> Result<Offset, LogError> {
+    for window in windows(range.clone()) {
+        let mut last = None;
+        let mut from = window.start;
+        while from < window.end {
+            let Some(frames) = intact_frames(copy, from..window.end)? else {
+                return Ok(window.end);
+            };
+            last = frames.records().flatten().last().map(|record| record.offset).or(last);
+            from = frames.end();
+        }
+        if let Some(last) = last {
+            return Ok(last.next());
+        }
+    }
+    Ok(range.start)
 }
 
 /// Reads the keys of the newest committed records in a range of the backup. `None` if a record is lost or damaged.

@@ -86,7 +86,12 @@ impl BackupPass<'_> {
             return Err(BackupError::LostLog { cause: Box::new(failure) });
         }
         self.warn_of_loss(&log, "all its segments");
-        let bounds = Bounds { offsets: Offset(0)..Offset(0), removed_to: Offset(0), damage: None };
+        let bounds = Bounds {
+            offsets: Offset(0)..Offset(0),
+            removed_to: Offset(0),
+            record_bytes: 0,
+            damage: None,
+        };
         Ok(Checked { is_lost: true, ..Checked::new(log, bounds) })
     }
 

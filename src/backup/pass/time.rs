@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use super::{BackupPass, Finished};
 use crate::backup::error::BackupError;
 use crate::backup::outcome::Outcome;
-use crate::backup::source;
 use crate::log::copies::backup::as_of::AsOf;
 use crate::log::{LogEntry, LogName};
 
@@ -39,14 +38,23 @@ impl BackupPass<'_> {
         let is_other =
             |own: &&LogEntry| !selected.contains(&own.name) && !stalled.contains(&own.name);
         let others = Vec::from_iter(catalog.logs().filter(is_begun).filter(is_other));
-        let is_deleted = |own: &LogEntry| {
-            self.options.selects(&own.name)
-                || !excluded_ids.contains(&own.id) && source::has_deleted(self.source, own)
-        };
+        let mut unlisted = Vec::new();
         for own in others {
-            let logs = if is_deleted(own) { &mut as_of.deleted } else { &mut stalled };
+            if excluded_ids.contains(&own.id) {
+                stalled.insert(own.name.clone());
+            } else if self.options.selects(&own.name) {
+                // The pass has asked the source about this log, and hasn't failed.
+                as_of.deleted.insert(own.name.clone());
+            } else {
+                unlisted.push(own);
+            }
+        }
+        for (own, is_deleted) in self.ask_if_deleted(unlisted)? {
+            let logs = if is_deleted { &mut as_of.deleted } else { &mut stalled };
             logs.insert(own.name.clone());
         }
+        // A call that a signal has ended says nothing about its log.
+        self.stop.check()?;
 
         if !stalled.is_empty() {
             as_of.time_us = as_of.time_us.min(self.time_of_stalled(&stalled));

@@ -64,7 +64,7 @@ impl Source for Directory<'_> {
         let reader = self.reader.read(log).map_err(of_source)?;
         let offsets = reader.lowest_offset()..reader.append_offset();
         let offsets = self.entry(&log.name)?.without_deleted(offsets);
-        Ok(Bounds { removed_to: offsets.start, offsets, damage: None })
+        Ok(Bounds { removed_to: offsets.start, offsets, record_bytes: 0, damage: None })
     }
 
     fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {

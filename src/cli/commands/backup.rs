@@ -157,6 +157,7 @@ pub(crate) fn run(
         prunes: args.prune,
         accepts_loss: args.accept_loss,
         compresses: args.compress,
+        is_concurrent: args.server.server.is_some(),
         is_restore: false,
         is_rescue: false,
         #[cfg(feature = "program")]

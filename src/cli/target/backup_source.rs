@@ -141,7 +141,7 @@ impl Source for Target {
         let start = self.undeleted_start(log).unwrap_or(entry.without_deleted(start..end).start);
         let deleted_to = entry.deleted_to.max(log.deleted_to);
         let removed_to = bounds.first_lost.map_or(start, |lost| lost.max(deleted_to).min(start));
-        Ok(Bounds { offsets: start..end, removed_to, damage })
+        Ok(Bounds { offsets: start..end, removed_to, record_bytes: bounds.record_bytes, damage })
     }
 
     fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {

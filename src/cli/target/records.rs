@@ -30,6 +30,8 @@ pub(crate) struct Bounds {
     pub(crate) damage: Option<Failure>,
     /// The first of the offsets that a standalone log has lost before its oldest segment.
     pub(crate) first_lost: Option<Offset>,
+    /// The average size of a record on a server's disk, or else 0.
+    pub(crate) record_bytes: u64,
 }
 
 impl Target {
@@ -97,7 +99,7 @@ impl Target {
                 let lost = reader.lost_start()?.filter(|lost| lost.end > deleted_to());
                 let first_lost = lost.map(|lost| lost.start);
                 let append_offset = reader.append_offset();
-                Ok(Bounds { offsets, append_offset, stop, damage, first_lost })
+                Ok(Bounds { offsets, append_offset, stop, damage, first_lost, record_bytes: 0 })
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
@@ -110,7 +112,8 @@ impl Target {
                         .hint("`proglog verify` says what to do, and works while the server runs")
                 });
                 let offsets = status.lowest..status.next;
-                Ok(Bounds { offsets, append_offset, stop, damage, first_lost })
+                let record_bytes = status.size_bytes / append_offset.since(status.lowest).max(1);
+                Ok(Bounds { offsets, append_offset, stop, damage, first_lost, record_bytes })
             }
         }
     }

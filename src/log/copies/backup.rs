@@ -24,6 +24,7 @@ pub(crate) mod kept_ids;
 mod log_copy;
 pub(crate) mod outcomes;
 pub(crate) mod set_aside;
+mod shared_mark;
 pub(crate) mod source_starts;
 #[cfg(test)]
 pub(crate) mod test_source;
@@ -37,6 +38,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use self::copy_bounds::CopyBounds;
 use self::kept_ids::KeptIds;
 pub(crate) use self::log_copy::LogCopy;
+use self::shared_mark::SharedMark;
+use crate::locks::Mutex;
 use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
 use crate::log::base::system::fs::{self, Access, FileSystem, OsFileSystem};
@@ -71,6 +74,11 @@ pub(crate) struct BackupDir {
     /// Whether this process has written the mark for compressed batches. A mark that a killed process has left
     /// may not be durable, so each process writes it once.
     has_marked_batches: AtomicBool,
+    mark: Arc<SharedMark>,
+    /// Held while a log is compacted, since that takes about 100 MiB.
+    compacting: Arc<Mutex<()>>,
+    /// Held while a file of notes is read and replaced, since several logs may be copied at once.
+    noting: Mutex<()>,
 }
 
 /// The configuration of a copy. A copy starts a new segment wherever its source does. Its own limit on the segment size
@@ -117,14 +125,16 @@ impl BackupDir {
         if is_empty && is_unused(logs.list()?) {
             default.dir().mark_incomplete()?;
         }
-        let has_marked_batches = AtomicBool::new(false);
         Ok(BackupDir {
+            mark: SharedMark::new(default.dir().clone()),
             default,
             logs,
             compresses: false,
             keeps_bounds: false,
             is_new,
-            has_marked_batches,
+            has_marked_batches: AtomicBool::new(false),
+            compacting: Arc::default(),
+            noting: Mutex::default(),
         })
     }
 
@@ -257,8 +267,9 @@ impl BackupDir {
         let catalog = self.catalog()?;
         receiver.keeps_fast_codecs = catalog.keeps_fast_codecs(&entry, self.compresses, None);
         receiver.layout = catalog.pack_layout(&entry);
-        let root = self.default.dir().clone();
-        Ok(LogCopy::new(receiver, root, is_default, outcomes, entry.numbers, bounds))
+        let mark = Arc::clone(&self.mark);
+        let compacting = Arc::clone(&self.compacting);
+        Ok(LogCopy::new(receiver, mark, compacting, is_default, outcomes, entry.numbers, bounds))
     }
 
     fn open_named(&self, entry: &LogEntry) -> Result<Log, LogError> {

@@ -261,6 +261,11 @@ impl Receiver {
         transfer::import(&self.log, table)
     }
 
+    /// Frees the memory that the largest append has taken.
+    pub(in crate::log) fn free_buffer(&mut self) {
+        self.buffer = WriteBuffer::default();
+    }
+
     /// Adds the pack that is being written to the log, durably.
     pub(in crate::log) fn end_pack(&mut self) -> Result<(), LogError> {
         self.pack.take().map_or(Ok(()), |pack| self.log.append_pack(pack))

@@ -1,8 +1,11 @@
 //! One log of a backup, which receives the frames of its source, and is pruned and packed like that source.
 
 use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
 
 use super::copy_bounds::CopyBounds;
+use super::shared_mark::{MarkHold, SharedMark};
+use crate::locks::Mutex;
 use crate::log::base::format::frame::{self, Stamp};
 use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::{NewRecord, TYPE_LOST};
@@ -24,12 +27,14 @@ const TOMBSTONES_PER_WRITE: u64 = 50_000;
 #[derive(Debug)]
 pub(crate) struct LogCopy {
     pub(super) receiver: Receiver,
-    /// The directory of the backup.
-    root: LogDir,
+    mark: Arc<SharedMark>,
+    /// Held by the one log of the backup that is being compacted.
+    compacting: Arc<Mutex<()>>,
     is_default: bool,
     /// Set if this copy has marked a complete backup as incomplete, which it does before it writes its first compacted
     /// pack. Holds the log's end at that moment, to which [`LogCopy::finish`] can truncate the log.
     marked_at: Option<Offset>,
+    hold: Option<MarkHold>,
     /// The log's end before the first compacted pack since it was opened, even if the backup was incomplete then.
     packed_from: Option<Offset>,
     /// Whether [`LogCopy::finish`] has to truncate the log to `packed_from`, too, unless it is whole.
@@ -49,7 +54,8 @@ pub(crate) struct LogCopy {
 impl LogCopy {
     pub(super) const fn new(
         receiver: Receiver,
-        root: LogDir,
+        mark: Arc<SharedMark>,
+        compacting: Arc<Mutex<()>>,
         is_default: bool,
         outcomes: Outcomes,
         numbers: Numbers,
@@ -57,9 +63,11 @@ impl LogCopy {
     ) -> LogCopy {
         LogCopy {
             receiver,
-            root,
+            mark,
+            compacting,
             is_default,
             marked_at: None,
+            hold: None,
             packed_from: None,
             has_given_up: false,
             last_tag: None,
@@ -135,9 +143,9 @@ impl LogCopy {
     pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
         if frames.compacted_to > Offset(0)
             && self.marked_at.is_none()
-            && !self.root.list()?.is_incomplete
+            && let Some(hold) = self.mark.hold()?
         {
-            self.root.mark_incomplete()?;
+            self.hold = Some(hold);
             self.marked_at = Some(self.receiver.next());
         }
         if frames.compacted_to > Offset(0) {
@@ -224,6 +232,8 @@ impl LogCopy {
         is_stopped: &dyn Fn() -> bool,
     ) -> Result<(), LogError> {
         self.receiver.end_pack()?;
+        // Many logs may wait for their turn below.
+        self.receiver.free_buffer();
         let log = self.log();
 
         // `finish` may have to cut the log at `marked_at`, so a segment has to begin there. Deleted offsets stay
@@ -255,13 +265,14 @@ impl LogCopy {
 
         let mut progress =
             |_| if is_stopped() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+        let _turn = options.compact.then(|| self.compacting.lock());
         log.pack_with(&options, &mut progress).map(drop)
     }
 
     /// Syncs all records, saves the bounds, and returns the offsets.
     ///
     /// A backup that was complete before this run should stay complete. So if a named log's copy isn't whole, this
-    /// removes everything from the first pack that the run has added, and then removes the file `incomplete`. The
+    /// removes everything from the first pack that the run has added, and then lets go of the file `incomplete`. The
     /// default log can't be truncated, because it stays open, so in its case the backup stays marked as incomplete.
     pub(crate) fn finish(mut self) -> Result<Range<Offset>, LogError> {
         let offsets = self.close()?;
@@ -284,9 +295,7 @@ impl LogCopy {
             remove_segments_from(log.dir(), whole_end)?;
             offsets.end = whole_end;
         }
-        if self.marked_at.is_some() {
-            self.root.mark_complete()?;
-        }
+        self.hold.take().map_or(Ok(()), MarkHold::release)?;
         Ok(offsets)
     }
 }

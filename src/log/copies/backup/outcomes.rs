@@ -116,7 +116,7 @@ impl BackupDir {
         log: &LogName,
         numbers: &Numbers,
     ) -> Result<(), LogError> {
-        if !self.is_incomplete()? {
+        if !self.mark.is_incomplete_anyway() {
             return Ok(());
         }
         self.logs.catalog().file.update(|catalog| catalog.put_numbers(log, numbers.clone()))

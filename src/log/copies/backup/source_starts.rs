@@ -120,6 +120,7 @@ impl BackupDir {
     /// Replaces the file atomically and durably, unless nothing changes.
     fn change_source_starts(&self, change: impl FnOnce(&mut SourceStarts)) -> Result<(), LogError> {
         let folder = &self.logs.catalog().file.folder;
+        let _noting = self.noting.lock();
         let old = load(folder)?;
         let mut new = old.clone();
         change(&mut new);

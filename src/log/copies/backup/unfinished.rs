@@ -45,7 +45,7 @@ impl BackupDir {
         }
         let root = self.default.dir();
         let id_file = || root.fs.is_dir(&root.path.join(BACKUP_ID_FILE));
-        root.is_marked_incomplete()
+        self.mark.is_incomplete_anyway()
             && id_file().is_err_and(|error| error.kind() == ErrorKind::NotFound)
     }
 
