@@ -1,5 +1,6 @@
 //! The command line of `proglog`: global flags and subcommands.
 
+use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -28,6 +29,7 @@ use super::parsing::partition_args::PartitionArgs;
 use super::parsing::place_flags::{DEFAULT_DIR, LOGIN_FLAGS, server_flag};
 use super::parsing::settings::home;
 use super::parsing::typed_flags::TypedFlags;
+use super::parsing::{log_alias, retry_help};
 use super::reporting::context::Context;
 use super::reporting::logging::{LogFormat, RECOVERY, ROLLBACK};
 use super::reporting::output::OutputFormat;
@@ -112,22 +114,29 @@ pub(crate) struct GlobalArgs {
 /// The subcommands.
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
+    #[command(mut_args = retry_help::of_append)]
     Append(AppendArgs),
+    #[command(mut_args = retry_help::of_read)]
     Read(Box<ReadArgs>),
     DumpIndex(DumpIndexArgs),
+    #[command(mut_args = retry_help::of_info)]
     Info(InfoArgs),
     #[command(flatten)]
     Watch(WatchCommand),
     Verify(VerifyArgs),
     Repair(RepairArgs),
     Truncate(TruncateArgs),
+    #[command(arg = log_alias::flag())]
     Pack(PackArgs),
     Logs(LogsArgs),
     Topics(TopicsArgs),
+    #[command(arg = log_alias::flag())]
     Cursors(CursorsArgs),
     Groups(GroupsArgs),
     Transactions(TransactionsArgs),
+    #[command(arg = log_alias::flag())]
     Backup(BackupArgs),
+    #[command(arg = log_alias::flag())]
     Restore(RestoreArgs),
     Bench(BenchArgs),
     #[command(flatten)]
@@ -168,6 +177,31 @@ impl Cli {
              {advice}",
             context.root.display()
         ));
+    }
+
+    /// Names the variables that steer the counterpart of the command, but not the command itself. It doesn't follow
+    /// them, since released scripts would then write to another log, or remove records.
+    pub(crate) fn note_ignored_variables(&self, context: &Context) {
+        let is_set = |name: &str| env::var_os(name).is_some_and(|value| !value.is_empty());
+        if is_set("PROGLOG_TOPIC")
+            && context.scope == Scope::Unnamed
+            && self.command.keeps_to_one_log()
+            && !matches!(self.command, Command::Read(_))
+        {
+            context.note("only `read` follows PROGLOG_TOPIC, so this command uses the default log; --topic names another");
+        }
+
+        if matches!(self.command, Command::Append(_)) && self.command.uses_segments() {
+            let limits = [
+                ("PROGLOG_RETAIN_BYTES", "--retain-bytes"),
+                ("PROGLOG_RETAIN_AGE", "--retain-age"),
+            ];
+            for (variable, flag) in limits {
+                if is_set(variable) && !self.typed.has(flag) && context.scope == Scope::Unnamed {
+                    context.note(&format!("only `serve` follows {variable}; `append` needs the flag {flag} for that limit"));
+                }
+            }
+        }
     }
 
     /// Whether the command prints what a directory holds. `verify` judges the directory by itself.
@@ -418,7 +452,10 @@ mod tests {
                 // A variable mustn't make `read` move a group.
                 // `dev` reads no variable at all.
                 // A variable mustn't make a restore go back to an earlier time unnoticed.
+                // The flags for one search have none, and neither has the other name of `--log`.
                 if has_none
+                    || ["since", "until", "tail", "last"].contains(&long)
+                    || arg.get_id() == log_alias::ID
                     || is_for_decoding
                     || command.get_name() == "dev"
                     || long == "group"

@@ -13,7 +13,7 @@ use super::parsing::log_target::{self, LogTarget};
 use super::parsing::settings::{self, ConfigFile};
 use super::parsing::short_help::with_help;
 use super::parsing::typed_flags::TypedFlags;
-use super::parsing::{missing, partition_hints, place_flags, usage_error};
+use super::parsing::{log_alias, missing, partition_hints, place_flags, usage_error};
 use super::reporting::context::Context;
 use super::reporting::failure::Failure;
 use super::reporting::suggestions::{LOG, PlaceFlags, commands_with, target_flags};
@@ -67,7 +67,7 @@ pub(super) fn guess(words: &[OsString], error: anyhow::Error) -> anyhow::Result<
         return Err(usage_failure(rejection).hint(hint).into());
     }
 
-    if !matches!(rejection.kind(), ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand) {
+    if !is_about_unknown_word(rejection) {
         return Err(error);
     }
     if let Some(failure) = missing::failure(rejection) {
@@ -87,6 +87,19 @@ pub(super) fn guess(words: &[OsString], error: anyhow::Error) -> anyhow::Result<
             Err(usage_failure(rejection).hint(guess.hint()).into())
         }
         _ => Err(error),
+    }
+}
+
+/// Whether clap has rejected a word that it doesn't know. It takes such a word for the value of a `--tail` before it.
+fn is_about_unknown_word(rejection: &clap::Error) -> bool {
+    let flag = rejection.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
+    match rejection.kind() {
+        ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand => true,
+        ErrorKind::ValueValidation if flag.starts_with("--tail") || flag.starts_with("--last") => {
+            let word = rejection.get(ContextKind::InvalidValue).map(ToString::to_string);
+            word.is_some_and(|word| word == "help" || log_dir::is_log(&word))
+        }
+        _ => false,
     }
 }
 
@@ -130,7 +143,10 @@ fn complete(
 ) -> anyhow::Result<Cli> {
     let target = log_target::log_target(matches)?;
     let name = matches.subcommand_name().unwrap_or_default();
-    let is_log_typed = matches.value_source("log") == Some(ValueSource::CommandLine);
+    let alias = log_alias::typed(matches)?;
+    let is_log_typed =
+        alias.is_some() || matches.value_source("log") == Some(ValueSource::CommandLine);
+    cli.global.log = alias.or(cli.global.log.take());
     if let Command::Restore(args) = &mut cli.command {
         // As for a backup, a default must not leave logs out.
         let log = cli.global.log.take();

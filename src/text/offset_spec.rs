@@ -1,6 +1,7 @@
 //! The grammar of `--offset`: an offset, a range, the newest records, or times.
 
 use super::calendar_time::CalendarTime;
+use super::time_of_day::TimeOfDay;
 use super::time_point::{TimePoint, ZoneOfCaller, utc};
 
 /// A parsed value of `--offset`. The end of a range isn't part of it.
@@ -19,6 +20,11 @@ pub(crate) enum OffsetSpec {
     /// `@TIME`, `@T1:T2`, `@T1:`, `:@T2`: a range of times.
     Times { from: Option<TimePoint>, to: Option<TimePoint> },
 }
+
+/// The advice for a time of day. As an offset it is refused, since `truncate --before @22:00` would keep a day of
+/// records at 21:59, and a minute at 22:01.
+const WHOLE_TIME: &str = "a time has its date, as in '@2026-12-19 22:00', or says how long ago, as in @2h; only \
+                          `read --since` and `--until` take a time of day";
 
 /// One end of a range.
 enum Bound {
@@ -116,6 +122,11 @@ fn join(text: &str, from: Bound, to: Bound) -> Result<OffsetSpec, String> {
     let ends_before_start =
         || Err(format!("the range {text} ends before it starts: the end is the second number"));
     match (from, to) {
+        (Bound::Offset(from), Bound::Offset(to))
+            if to < from && TimeOfDay::parse(text).is_some() =>
+        {
+            Err(format!("the range {text} ends before it starts; {WHOLE_TIME}"))
+        }
         (Bound::Offset(from), Bound::Offset(to)) if to < from => ends_before_start(),
         (Bound::Time(from), Bound::Time(to)) if to.is_before(from) => ends_before_start(),
         (Bound::Offset(from), Bound::Offset(to)) => {
@@ -141,8 +152,13 @@ fn parse_offset(text: &str) -> Option<u64> {
 }
 
 fn unknown(text: &str) -> String {
-    let is_time = TimePoint::parse(text, utc).is_ok();
-    let hint = if is_time { format!("; a time begins with @: @{text}") } else { String::new() };
+    let hint = if TimePoint::parse(text, utc).is_ok() {
+        format!("; a time begins with @: @{text}")
+    } else if text.contains('@') || TimeOfDay::parse(text).is_some() {
+        format!("; {WHOLE_TIME}")
+    } else {
+        String::new()
+    };
     format!(
         "`{text}` is none of start, end, N, -N (the newest N), A:B (B not included), A:, :B, \
          @TIME, @TIME:TIME{hint}"

@@ -4,9 +4,10 @@ use std::io::{self, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use jiff::tz::TimeZone;
 
 use crate::log::RecordRef;
-use crate::text::time::format_rfc3339;
+use crate::text::time::{format_in_zone, format_rfc3339, local_zone};
 
 /// A parsed template.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +26,7 @@ enum Part {
     Key,
     Headers,
     Time,
+    LocalTime(TimeZone),
     Micros,
     Size,
     Position,
@@ -78,6 +80,9 @@ impl Template {
             Some('k') => Part::Key,
             Some('h') => Part::Headers,
             Some('t') => Part::Time,
+            Some('l') => Part::LocalTime(
+                local_zone().map_err(|reason| format!("{reason}: use %t, which prints UTC"))?,
+            ),
             Some('T') => Part::Micros,
             Some('s') => Part::Size,
             Some('p') => Part::Position,
@@ -89,7 +94,8 @@ impl Template {
                 let found = other.map(String::from).unwrap_or_default();
                 return Err(format!(
                     "`%{found}` means nothing in a template: use %o offset, %v value, %b base64, \
-                     %k key, %h headers, %t time, %T microseconds, %s size, %p position, or %%"
+                     %k key, %h headers, %t time, %l local time, %T microseconds, %s size, %p position, \
+                     or %%"
                 ));
             }
         });
@@ -157,13 +163,8 @@ impl Part {
             Part::Base64 => out.write_all(STANDARD.encode(record.value).as_bytes()),
             Part::Key => out.write_all(record.key.unwrap_or_default()),
             Part::Headers => write_headers(record, out),
-            Part::Time => match record.timestamp_us {
-                Some(micros) => match format_rfc3339(micros) {
-                    Some(time) => out.write_all(time.as_bytes()),
-                    None => write!(out, "{micros}"),
-                },
-                None => out.write_all(b"-"),
-            },
+            Part::Time => write_time(record, format_rfc3339, out),
+            Part::LocalTime(zone) => write_time(record, |micros| format_in_zone(micros, zone), out),
             Part::Micros => match record.timestamp_us {
                 Some(micros) => write!(out, "{micros}"),
                 None => out.write_all(b"-"),
@@ -171,6 +172,19 @@ impl Part {
             Part::Size => write!(out, "{}", record.value.len()),
             Part::Position => write!(out, "{}", record.position),
         }
+    }
+}
+
+/// Writes the record's time, or its microseconds if `format` can't show it.
+fn write_time(
+    record: &RecordRef<'_>,
+    format: impl FnOnce(u64) -> Option<String>,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    let Some(micros) = record.timestamp_us else { return out.write_all(b"-") };
+    match format(micros) {
+        Some(time) => out.write_all(time.as_bytes()),
+        None => write!(out, "{micros}"),
     }
 }
 

@@ -1,7 +1,9 @@
 //! The current time, the format of printed times, and durations as people type them.
 
+use std::env;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 
 /// Returns the current time in Unix microseconds; 0 if the clock is before 1970.
@@ -19,6 +21,25 @@ pub(crate) fn micros_ago(ago: Duration) -> u64 {
 pub(crate) fn format_rfc3339(micros: u64) -> Option<String> {
     let time = Timestamp::from_microsecond(i64::try_from(micros).ok()?).ok()?;
     Some(format!("{time:.6}"))
+}
+
+/// Like [`format_rfc3339`], in a zone and with its offset.
+pub(crate) fn format_in_zone(micros: u64, zone: &TimeZone) -> Option<String> {
+    let time = Timestamp::from_microsecond(i64::try_from(micros).ok()?).ok()?;
+    Some(format!("{:.6}", time.display_with_offset(zone.to_offset(time))))
+}
+
+/// The time zone of this machine, or the one that `TZ` names.
+pub(crate) fn local_zone() -> Result<TimeZone, String> {
+    let named = env::var("TZ").ok().filter(|name| !name.is_empty());
+    match (TimeZone::try_system(), named) {
+        (Ok(zone), _) => Ok(zone),
+        // This happens in a container without time zone files.
+        (Err(_), None) => Ok(TimeZone::UTC),
+        (Err(_), Some(name)) => {
+            Err(format!("the time zone of TZ={name} isn't known on this machine"))
+        }
+    }
 }
 
 /// Formats a time for people: as RFC 3339, or as a plain number after the year 9999.

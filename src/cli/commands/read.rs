@@ -7,6 +7,7 @@ mod command;
 mod cursor;
 #[cfg(feature = "program")]
 mod decoding;
+mod disorder;
 mod filter_args;
 mod follow;
 mod group;
@@ -18,9 +19,11 @@ mod merge;
 mod no_decoding;
 mod output;
 mod printer;
+mod range_args;
 #[cfg(feature = "program")]
 mod server;
 mod setup;
+mod tail;
 mod terminal;
 mod topic;
 mod unused_flags;
@@ -42,7 +45,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
-use crate::cli::target::Target;
+use crate::cli::target::{Scanner, Target};
 use crate::log::{CatalogReader, LogEntry, LogName, LogReader, RecordRef};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
@@ -55,6 +58,7 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    args.narrow_offset()?;
     args.filter.compile()?;
     let log = args.topic.as_ref().unwrap_or(&context.log);
     let decoder =
@@ -106,9 +110,10 @@ enum Start<'a> {
 impl Start<'_> {
     /// Finds the start, and rejects the flags that don't fit it.
     fn of<'a>(args: &'a ReadArgs, log: &LogName) -> Result<Start<'a>, Failure> {
-        if args.latest && (args.commits() || !matches!(args.offset, OffsetSpec::Start)) {
-            let hint =
-                "leave out --offset, --cursor and --group; `--offset -1` is the newest record";
+        let has_range = args.range.is_given() || args.offset != OffsetSpec::Start;
+        if args.latest && (args.commits() || has_range) {
+            let hint = "leave out --offset, --since, --until, --tail, --cursor and --group; `--last` prints the newest \
+                        record";
             return Err(Failure::usage("--latest reads the whole log").hint(hint));
         }
 
@@ -117,6 +122,10 @@ impl Start<'_> {
             (Some(_), Some(_), _) => {
                 usage("--cursor and --group both say where to start", "leave one out")
             }
+            (Some(_), None, _) if args.range.n_last().is_some() => usage(
+                "--tail would make a group skip records",
+                "leave out --group; `--offset -N` starts a new group at the newest N records",
+            ),
             (Some(name), None, Some(topic)) => Ok(Start::Group { name, topic }),
             (Some(_), None, None) if args.partition.number.is_some() => usage(
                 "--group reads all partitions of a topic",
@@ -217,6 +226,9 @@ fn print(
     let now_us = now_us();
     let range = resolve_in_directory(args.offset, &log, log.first_readable(), now_us)
         .map_err(|error| advise(&error))?;
+    let scanner: Scanner<'_> = &|request, take| request.run_on_files(&log, take);
+    disorder::note(&args, scanner, range.from, log.first_readable()..log.stable_offset(), context);
+    let range = tail::narrow(&args, scanner, range, log.stable_offset())?;
     let mut scan = log.scan(range.from)?;
     let mut printer = printer(&args, format, context, out, (range, log.stable_offset()));
     printer.start_time_us = start_time(args.offset, now_us);

@@ -3,8 +3,9 @@
 //! Only words that clap has rejected come here, so a guess never changes the meaning of a valid command. A guess that
 //! only reads and has one meaning is run. Any other is suggested in the error.
 //!
-//! `kafka` knows the words of Kafka's tools, and `subject` tells a topic from a directory.
+//! `kafka` knows the words of Kafka's tools, `grep` the flags of grep, and `subject` tells a topic from a directory.
 
+mod grep;
 mod kafka;
 mod line;
 mod subject;
@@ -19,7 +20,9 @@ use clap::Command;
 use self::line::{next_is_value, separated};
 pub(crate) use self::subject::IsTopic;
 use self::subject::{as_log_name, needs_partition};
-use self::table::{FILTERS, FLAGS, Flag, READERS, RECORD_FLAGS, SUBCOMMANDS, Value};
+use self::table::{
+    DefaultFlag, FILTERS, FLAGS, Flag, RANGE_FLAGS, READERS, RECORD_FLAGS, SUBCOMMANDS, Value,
+};
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::log_dir::is_log;
 use crate::log::LogName;
@@ -60,6 +63,9 @@ impl Guess {
 
     /// The guess for plain words, or else for those of Kafka's tools.
     fn of_any_words(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
+        if let Some(pipe) = grep::pipe(root, words, is_topic) {
+            return Some(pipe);
+        }
         let plain = Guess::of_plain_words(root, words, is_topic);
         let valid = plain.as_ref().filter(|guess| guess.is_valid(root));
         if valid.is_some_and(|guess| guess.is_safe) {
@@ -144,13 +150,19 @@ impl Guess {
         // A read with a group commits.
         guess.is_safe &= !guess.has("--group", "--group");
 
+        guess.add_defaults(defaults);
+        Some(guess)
+    }
+
+    /// Adds the flags that a name such as `tail` stands for, unless the line has its own.
+    fn add_defaults(&mut self, defaults: &[DefaultFlag]) {
+        let has_range = RANGE_FLAGS.iter().any(|flag| self.has(flag, flag));
         for (long, short, value) in defaults {
-            if !guess.has(long, short) {
-                guess.words.push(long.into());
-                guess.words.extend((!value.is_empty()).then(|| value.into()));
+            if !(self.has(long, short) || has_range && *long == "--offset") {
+                self.words.push(long.into());
+                self.words.extend((!value.is_empty()).then(|| value.into()));
             }
         }
-        Some(guess)
     }
 
     /// The command for words that `append` was given as files, if they are meant as a topic or as a record.
@@ -216,7 +228,9 @@ impl Guess {
                 (None, Value::Word) => rest.next()?.to_str()?.to_owned(),
                 (None, Value::Number(default)) => {
                     let next = rest.clone().next().and_then(OsStr::to_str);
-                    match next.filter(|word| line::is_number(word)) {
+                    let forms: &[&str] =
+                        if RANGE_FLAGS.contains(&flag.3) { &["N", "-N"] } else { &["N"] };
+                    match next.filter(|word| line::value_of(forms, word).is_some()) {
                         Some(number) => {
                             rest.next();
                             number.to_owned()
@@ -298,7 +312,7 @@ impl Guess {
         Some(())
     }
 
-    /// Adds a flag and its value. The two ends of a range, from `--since` and `--until`, become one `--offset`.
+    /// Adds a flag and its value. The two ends of a range, from `--from` and `--to`, become one `--offset`.
     fn set(&mut self, flag: &str, value: &OsStr) {
         let is_end = |value: &OsStr| value.as_encoded_bytes().starts_with(b":");
         let before = self.words.iter().position(|word| word == "--offset").map(|at| at + 1);

@@ -51,7 +51,8 @@ const READ: Screen = Screen {
         ("topic", "Read all partitions of this topic, merged by time"),
         ("log", "Read this named log"),
         ("offset", "start, end, N, -N, A:B or @TIME"),
-        ("count", "Stop after this many records"),
+        ("since", "Only records from this time on: 1h, 22:00, 2026-12-19"),
+        ("tail", "Only the last N matches"),
         ("follow", "Wait for more records at the end"),
         ("format", "value, json, raw, or a template such as '%o %v'"),
         ("key", "Only records with this key"),
@@ -62,7 +63,7 @@ const READ: Screen = Screen {
     ],
     end: "
 Examples:
-  proglog read --offset -10 --follow
+  proglog read --grep ERROR --tail 10 --follow
   proglog read --topic orders --group mailer -- ./send
 
 `proglog read --help` shows all options, also those for TLS and logins.",

@@ -1,13 +1,12 @@
 //! Times without a time zone are read as local time of this machine, and a note names the zone.
 
-use std::env;
-
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use crate::cli::reporting::context::Context;
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::time_point::TimePoint;
+use crate::text::time::local_zone;
+use crate::text::time_point::{TimePoint, utc};
 
 /// Parses the value of `--offset`.
 pub(crate) fn offset_spec(text: &str) -> Result<OffsetSpec, String> {
@@ -17,6 +16,12 @@ pub(crate) fn offset_spec(text: &str) -> Result<OffsetSpec, String> {
 /// Parses a time, as it follows an `@`.
 pub(crate) fn time_point(text: &str) -> Result<TimePoint, String> {
     TimePoint::parse(text, zone)
+}
+
+/// A start time, as a value of `--offset`. `1h` means an hour ago.
+pub(crate) fn as_offset(time: &str) -> String {
+    let ago = format!("-{time}");
+    if TimePoint::parse(&ago, utc).is_ok() { format!("@{ago}") } else { format!("@{time}") }
 }
 
 /// Prints a note for each time that was read as local time.
@@ -36,15 +41,8 @@ fn in_full(micros: u64) -> Option<String> {
     Some(time.to_zoned(zone().ok()?).to_string())
 }
 
-fn zone() -> Result<TimeZone, String> {
-    let named = env::var("TZ").ok().filter(|name| !name.is_empty());
-    match (TimeZone::try_system(), named) {
-        (Ok(zone), _) => Ok(zone),
-        // This happens in a container without time zone files.
-        (Err(_), None) => Ok(TimeZone::UTC),
-        (Err(_), Some(name)) => Err(format!(
-            "the time zone of TZ={name} isn't known on this machine: end the time with Z or an offset such as \
-             +02:00"
-        )),
-    }
+/// The zone of the times that name none.
+pub(crate) fn zone() -> Result<TimeZone, String> {
+    local_zone()
+        .map_err(|reason| format!("{reason}: end the time with Z or an offset such as +02:00"))
 }

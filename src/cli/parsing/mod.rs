@@ -1,18 +1,19 @@
 //! Flags, configuration and help.
 //!
 //! - Shared flags: `log_args`, `server_args`, `log_target` (directory or server), `local_time`, `flag_requirements`,
-//!   `name_pattern`, `partition_args`. `typed_flags` finds those that have no effect, and `place_flags` those that hints
-//!   repeat. `admin_args` is the login for stored users and rules.
+//!   `log_alias`, `name_pattern`, `partition_args`. `typed_flags` finds those that have no effect, and `place_flags`
+//!   those that hints repeat. `admin_args` is the login for stored users and rules.
 //! - `settings` merges the command line, the environment and the configuration file.
 //! - Usage errors: `usage_error`, `guesses` (suggestions), `partition_hints` (wrong names of partitions), `missing`
 //!   (features that this build lacks). `server_hints` leads from a directory to its server.
-//! - Help layout: `help_text`, `short_help`.
+//! - Help layout: `help_text`, `short_help`, `retry_help`.
 
 pub(super) mod flag_requirements;
 pub(super) mod guesses;
 mod help_screens;
 pub(super) mod help_text;
 pub(super) mod local_time;
+pub(super) mod log_alias;
 pub(super) mod log_args;
 pub(super) mod log_target;
 pub(super) mod missing;
@@ -20,6 +21,7 @@ pub(super) mod name_pattern;
 pub(super) mod partition_args;
 pub(super) mod partition_hints;
 pub(super) mod place_flags;
+pub(super) mod retry_help;
 pub(super) mod settings;
 pub(super) mod settings_args;
 pub(super) mod short_help;

@@ -23,7 +23,7 @@ pub(crate) struct ServerArgs {
     #[arg(value_parser = reject_server)]
     pub(crate) server: Option<Address>,
 
-    /// How long `append` waits for another writer of the directory; at least 2s
+    /// How long to wait for another writer of the directory; at least 2s
     #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) retry_for: Option<Duration>,
 }

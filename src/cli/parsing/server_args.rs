@@ -51,8 +51,6 @@ pub(crate) struct ServerArgs {
 
     /// How long to retry when the server can't be reached [default: 30s once it has responded, with --follow
     /// forever; 3s for `logs`, `topics`, `cursors`, `groups`, `transactions`, `truncate` and `cluster`]
-    ///
-    /// Without a server, `append` waits this long for another writer of the directory, and at least 2s.
     #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) retry_for: Option<Duration>,
 

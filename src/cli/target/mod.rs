@@ -25,7 +25,7 @@ use std::path::Path;
 pub(crate) use self::directory::Directory;
 pub(super) use self::logs::entry_of;
 pub(super) use self::records::Bounds;
-pub(super) use self::scans::{Gap, ScanRequest};
+pub(super) use self::scans::{Gap, ScanRequest, Scanner};
 pub(super) use self::truncation::{Removal, RemovedSegments, TruncatePoint, Truncation};
 use super::reporting::place::Place;
 #[cfg(feature = "program")]

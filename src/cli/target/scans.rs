@@ -5,8 +5,10 @@ use std::ops::Range;
 use super::Target;
 use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
+use crate::cli::system::blocking_client::BlockingClient;
+#[cfg(feature = "program")]
 use crate::client::{Client, ClientError, RecordsOptions};
-use crate::log::{LogEntry, LogError, Offset, ReadStop, RecordRef, Scan};
+use crate::log::{LogEntry, LogError, LogReader, Offset, ReadStop, RecordRef, Scan};
 use crate::records::filter::RecordFilter;
 
 /// The records to read.
@@ -37,7 +39,10 @@ pub(crate) struct Gap {
 }
 
 /// Gets a record. Returns `false` to end the scan before it.
-type Take<'a> = &'a mut dyn FnMut(&RecordRef<'_>) -> bool;
+pub(crate) type Take<'a> = &'a mut dyn FnMut(&RecordRef<'_>) -> bool;
+
+/// Scans a certain log, as [`Target::scan`] does.
+pub(crate) type Scanner<'a> = &'a dyn Fn(&ScanRequest<'_>, Take<'_>) -> Result<Scanned, Failure>;
 
 impl Target {
     /// Offers `take` the matching records of a range. A failure behind some records is left to the next call.
@@ -47,30 +52,50 @@ impl Target {
         request: &ScanRequest<'_>,
         take: Take<'_>,
     ) -> Result<Scanned, Failure> {
-        let mut scanned = Scanned { next: request.offsets.start, gaps: Vec::new(), stop: None };
-        let ended = match self {
-            Target::Directory(dir) => {
-                let reader = dir.reader(log)?;
-                let mut scan = reader.scan(request.offsets.start)?;
-                let ended = scan_files(&mut scan, request, take, &mut scanned);
-                let lost = scan.take_lost().into_iter();
-                scanned.gaps.extend(lost.map(|offsets| Gap { offsets, damage: None }));
-
-                let ends_early =
-                    |stop: &ReadStop| ended.as_ref().is_ok_and(|next| stop.offset() < *next);
-                scanned.stop = reader.stop().filter(ends_early);
-                let stop = scanned.stop.map(|stop| stop.offset().max(request.offsets.start));
-                ended.map(|next| stop.unwrap_or(next)).map_err(Failure::from)
-            }
+        match self {
+            Target::Directory(dir) => request.run_on_files(&*dir.reader(log)?, take),
             #[cfg(feature = "program")]
-            Target::Server(server) => {
-                server.call(scan_server(server.of(log), request, take, &mut scanned))
-            }
-        };
+            Target::Server(server) => request.run_on_server(server, server.of(log), take),
+        }
+    }
+}
 
+impl ScanRequest<'_> {
+    /// Like [`Target::scan`], for a log that is open already.
+    pub(crate) fn run_on_files(
+        &self,
+        reader: &LogReader,
+        take: Take<'_>,
+    ) -> Result<Scanned, Failure> {
+        let mut scanned = Scanned { next: self.offsets.start, gaps: Vec::new(), stop: None };
+        let mut scan = reader.scan(self.offsets.start)?;
+        let ended = scan_files(&mut scan, self, take, &mut scanned);
+        let lost = scan.take_lost().into_iter();
+        scanned.gaps.extend(lost.map(|offsets| Gap { offsets, damage: None }));
+
+        let ends_early = |stop: &ReadStop| ended.as_ref().is_ok_and(|next| stop.offset() < *next);
+        scanned.stop = reader.stop().filter(ends_early);
+        let stop = scanned.stop.map(|stop| stop.offset().max(self.offsets.start));
+        self.finish(ended.map(|next| stop.unwrap_or(next)).map_err(Failure::from), scanned)
+    }
+
+    /// Like [`Target::scan`], for the log of a client.
+    #[cfg(feature = "program")]
+    pub(crate) fn run_on_server(
+        &self,
+        server: &BlockingClient,
+        client: Client,
+        take: Take<'_>,
+    ) -> Result<Scanned, Failure> {
+        let mut scanned = Scanned { next: self.offsets.start, gaps: Vec::new(), stop: None };
+        let ended = server.call(scan_server(client, self, take, &mut scanned));
+        self.finish(ended, scanned)
+    }
+
+    fn finish(&self, ended: Result<Offset, Failure>, scanned: Scanned) -> Result<Scanned, Failure> {
         match ended {
             Ok(next) => Ok(Scanned { next, ..scanned }),
-            Err(failure) if scanned.next == request.offsets.start => Err(failure),
+            Err(failure) if scanned.next == self.offsets.start => Err(failure),
             Err(_) => Ok(scanned),
         }
     }

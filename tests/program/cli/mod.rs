@@ -27,6 +27,8 @@
 //! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
+//! - `tail` and `searches`: the last matches, searches by time, and the flags of grep
+//! - `topic_flag`: `-t` for the commands that take a log, and variables that only one command follows
 //! - `decoding` and `decoding_routes`: `read --decode` and HTTP's `decode`, with schemas from a topic, a registry or a file
 //! - `text_among_schemas`: the warning of `append`
 //! - `decoding_doubts`: bytes that can be read in two ways
@@ -83,16 +85,19 @@ mod partitions;
 mod ranges;
 mod retries;
 mod rotation;
+mod searches;
 mod server;
 mod signals;
 pub(crate) mod standby;
 mod streams;
 pub(crate) mod support;
+mod tail;
 mod terminal;
 mod text_among_schemas;
 mod token;
 mod top;
 mod topic_appends;
+mod topic_flag;
 mod topic_hints;
 mod topic_routes;
 mod topics;

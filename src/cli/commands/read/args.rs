@@ -7,10 +7,12 @@ use clap::Args;
 
 use super::decoding::{DecodeArgs, Decoder};
 use super::filter_args::FilterArgs;
+use super::range_args::RangeArgs;
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::typed_flags::TypedFlags;
+use crate::cli::reporting::failure::Failure;
 use crate::log::{Cursor, GroupChange, LogName};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
@@ -23,23 +25,24 @@ Offsets:
   N              from offset N on; nothing yet, if N is the next offset
   -N             the newest N records; an offset without a record counts, too
   A:B            from A up to, not including, B; also A: and :B
-  @TIME          from that time on: 2026-12-19, '2026-12-19 10:00' (local time), RFC 3339,
-                 today, yesterday, a Unix time, or how long ago: 90s, 1h30m, 2d
+  @TIME          from that time on: any time of --since, except a time of day
   @TIME:TIME     from one time up to, not including, another
 
 A format with a percent sign is a template:
   %v %b          the value; the same in base64
   %k %h          the key; the headers as name:value,...
   %o %s          the offset; the size
-  %t %T          the time; the same in microseconds
+  %t %l %T       the time in UTC; in local time; in microseconds
   %p             the position in the segment's store; with --topic, the partition
   \\n \\t \\r \\0    a line end and other characters; \\\\ and %% stand for themselves
 The delimiter follows each record, unless the format is `raw`, or a template that ends in \\n, \\0 or \\c.
 
 Examples:
   proglog read --offset 10:20 --format json
-  proglog read --offset -10 --follow
-  proglog read --offset @-1h --format '%o %t %v'
+  proglog read --grep ERROR --tail 10 --follow
+  proglog read --since 22:00 --until 02:00 --format '%l %v'
+  proglog read --since 1h | grep -C 3 ERROR
+  proglog read --grep ERROR --format %o | wc -l
   proglog read --key order-7 --grep refund -i
   proglog read --topic orders --key order-7 --format '%p %o %v'
   proglog read -t orders -p 2 --offset 100:110
@@ -52,8 +55,8 @@ Examples:
   proglog read --cursor mailer -- ./send    the cursor moves only if ./send succeeds
   proglog read --topic orders --group mailer
 
-Filters select among the records of --offset, and all of them have to match. --count counts matches, and
-a cursor moves past the other records, too.
+Filters select among the records of --offset, --since and --until, and all of them have to match. --count
+and --tail count matches. A cursor moves past the other records, too, and for it --tail N means --offset -N.
 
 With --latest, filters select among the newest records, so they never return an older value. --follow then
 goes on with every record that is appended.
@@ -78,6 +81,9 @@ pub(crate) struct ReadArgs {
     #[arg(short, long, env = "PROGLOG_OFFSET", value_name = "OFFSET", default_value = "start")]
     #[arg(allow_hyphen_values = true, value_parser = local_time::offset_spec)]
     pub(super) offset: OffsetSpec,
+
+    #[command(flatten)]
+    pub(super) range: RangeArgs,
 
     /// Read all partitions of this topic, merged by time
     #[arg(short, long, env = "PROGLOG_TOPIC", value_name = "NAME")]
@@ -157,6 +163,15 @@ pub(crate) struct ReadArgs {
 }
 
 impl ReadArgs {
+    /// Makes `offset` the range of all flags. They override an offset from the environment or the configuration file.
+    pub(super) fn narrow_offset(&mut self) -> Result<(), Failure> {
+        if self.range.is_given() {
+            let offset = if self.typed.has("--offset") { self.offset } else { OffsetSpec::Start };
+            self.offset = self.range.narrow(offset, self.cursor.is_some())?;
+        }
+        Ok(())
+    }
+
     /// Whether the read needs no cursor and ends by itself, so that it can do without the catalog.
     pub(crate) const fn only_prints(&self) -> bool {
         !self.commits() && !self.follow

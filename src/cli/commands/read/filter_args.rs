@@ -49,9 +49,9 @@ pub(super) struct FilterArgs {
 
     /// With --grep: only records whose value has no match, as with `grep -v`
     ///
-    /// --key and --header aren't inverted. There is no short form, since -v is --verbose. A server before 0.1.6 sends
-    /// the other records, too, and this command leaves them out.
+    /// --key and --header aren't inverted. There is no short form, since -v is --verbose.
     #[arg(long)]
+    #[arg(help_heading = "Filters")]
     invert_match: bool,
 
     #[arg(skip)]

@@ -224,7 +224,7 @@ impl Merge<'_> {
     }
 
     /// Names the log in a failure, and in the commands of its hint.
-    fn in_log(&self, log: &LogEntry, mut failure: Failure) -> Failure {
+    pub(super) fn in_log(&self, log: &LogEntry, mut failure: Failure) -> Failure {
         failure.message = format!("{}: {}", log.name, failure.message);
         self.context.of_log(&log.name).complete_hint(failure).field("log", log.name.as_str())
     }

@@ -46,6 +46,10 @@ impl Decoder {
         match *self {}
     }
 
+    pub(super) fn is_match(&self, _: &RecordRef<'_>) -> Result<Option<bool>, Failure> {
+        match *self {}
+    }
+
     pub(super) fn has_filter(&self) -> bool {
         match *self {}
     }

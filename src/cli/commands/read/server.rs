@@ -13,6 +13,7 @@ use super::args::ReadArgs;
 use super::follow::CHECK_INTERVAL;
 use super::printer::{Printer, Progress};
 use super::setup::{advise, printer, start_time};
+use super::{disorder, tail};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -20,6 +21,7 @@ use crate::cli::reporting::held_back::{may_note_stop, note_stop};
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::blocking_client::{BlockingClient, resolve_on_server};
 use crate::cli::system::signals::stop_flag;
+use crate::cli::target::Scanner;
 use crate::client::{Client, FullStatus, Records, RecordsOptions};
 use crate::log::Offset;
 use crate::service::{Chunk, Missing};
@@ -43,6 +45,11 @@ pub(super) fn print(
     let (server, status) = connect(address, args, &format, context, &times)?;
     let stable_offset = status.log.next;
     let range = resolve_on_server(args.offset, &status, now_us).map_err(|error| advise(&error))?;
+    let scanner: Scanner<'_> =
+        &|request, take| request.run_on_server(&server, server.client.clone(), take);
+    disorder::note(args, scanner, range.from, status.log.lowest..stable_offset, context);
+    let range = tail::narrow(args, scanner, range, stable_offset)?;
+
     let mut printer = printer(args, format, context, out, (range, stable_offset));
     printer.start_time_us = start_time(args.offset, now_us);
     let mut records = printer.records(&server, options(args, &printer, stable_offset));

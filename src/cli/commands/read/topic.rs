@@ -6,16 +6,18 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::args::ReadArgs;
+use super::disorder;
 use super::latest::Latest;
 use super::merge::{Merge, Partition};
 use super::setup::{render, start_time};
+use super::tail::TailSearch;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::stop::Stop;
-use crate::cli::target::{Target, entry_of};
+use crate::cli::target::{Scanner, Target, entry_of};
 use crate::log::{LogEntry, LogName, Offset, RecordRef, TopicSummary};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
@@ -95,6 +97,8 @@ fn print_merged(
 ) -> anyhow::Result<()> {
     let mut topic = describe(name, merge)?;
     let mut partitions = select(&topic, args.offset, now_us, merge)?;
+    note_disorder(args, &topic, &partitions, merge);
+    keep_last_matches(args, &mut partitions, merge)?;
     let mut remaining = args.count.unwrap_or(u64::MAX);
 
     if args.latest {
@@ -128,6 +132,43 @@ fn print_merged(
             break;
         }
         partitions = poll(&mut topic, partitions, merge)?;
+    }
+    Ok(())
+}
+
+/// Samples the first partition that has records; see [`disorder`].
+fn note_disorder(
+    args: &ReadArgs,
+    topic: &TopicSummary,
+    partitions: &[Partition],
+    merge: &Merge<'_>,
+) {
+    let mut logs = topic.logs.iter().zip(partitions);
+    if let Some((log, partition)) = logs.find(|(log, _)| log.lowest < log.next)
+        && let Ok(offsets) = merge.target.offsets(log)
+    {
+        let scanner: Scanner<'_> =
+            &|request, take| merge.target.scan(&partition.log, request, take);
+        disorder::note(args, scanner, partition.unread.start, offsets, merge.context);
+    }
+}
+
+/// With `--tail`, leaves only the newest matches of all partitions unread.
+fn keep_last_matches(
+    args: &ReadArgs,
+    partitions: &mut [Partition],
+    merge: &Merge<'_>,
+) -> Result<(), Failure> {
+    let Some(mut search) = TailSearch::new(args) else { return Ok(()) };
+    for Partition { log, unread, .. } in &*partitions {
+        let scanner: Scanner<'_> = &|request, take| {
+            merge.stop.check()?;
+            merge.target.scan(log, request, take)
+        };
+        search.add_log(scanner, unread.clone()).map_err(|failure| merge.in_log(log, failure))?;
+    }
+    for (partition, start) in partitions.iter_mut().zip(search.starts()) {
+        partition.unread.start = start;
     }
     Ok(())
 }

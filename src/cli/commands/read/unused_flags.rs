@@ -57,13 +57,14 @@ pub(super) fn note_overridden_start(
 ) {
     let subject = match args.offset {
         OffsetSpec::Range { from: None, .. } | OffsetSpec::Times { from: None, .. } => return,
+        _ if args.typed.has("--since") => "",
         OffsetSpec::Range { to: Some(_), .. } | OffsetSpec::Times { to: Some(_), .. } => {
             "the start of "
         }
         _ => "",
     };
     let when = format!("here, since {owner} goes on where it has stopped; `{command}` moves it");
-    if let Some(note) = args.typed.no_effect(&["--offset"], &when) {
+    if let Some(note) = args.typed.no_effect(&["--offset", "--since", "--tail", "--last"], &when) {
         context.note(&format!("{subject}{note}"));
     }
 }

@@ -1,10 +1,13 @@
 //! The words that people type, and the subcommands and flags that they stand for.
 
+use crate::cli::parsing::local_time::as_offset as since;
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::time_point::{TimePoint, utc};
 
 /// Subcommands that never write.
 pub(super) const READERS: [&str; 5] = ["read", "info", "verify", "dump-index", "top"];
+
+/// The flags of `read` that take the place of a default for `--offset`.
+pub(super) const RANGE_FLAGS: [&str; 4] = ["--since", "--until", "--tail", "--last"];
 
 /// A flag that a guess adds: its long name, its short name, and its value.
 pub(super) type DefaultFlag = (&'static str, &'static str, &'static str);
@@ -44,19 +47,21 @@ pub(super) enum Value {
 pub(super) type Flag =
     (&'static str, &'static [&'static str], Value, &'static str, fn(&str) -> String);
 
-pub(super) const FLAGS: [Flag; 21] = [
+pub(super) const FLAGS: [Flag; 22] = [
     ("tail", &["-n", "-N", "N", "--lines"], Value::Word, "--offset", newest),
     ("tail", &["-F"], Value::None, "--follow", same),
     ("head", &["-N", "N", "--lines"], Value::Word, "--count", same),
     ("get", &["N"], Value::Word, "--offset", same),
     ("read", &["-N"], Value::Word, "--offset", newest),
-    ("read", &["--tail"], Value::Number("10"), "--offset", newest),
-    ("read", &["--last", "--newest", "--latest"], Value::Number("1"), "--offset", newest),
+    // The value of these two flags is optional, so the word after them may be a directory.
+    ("read", &["--tail"], Value::Number("10"), "--tail", same),
+    ("read", &["--last"], Value::Number("1"), "--last", same),
+    ("read", &["--newest", "--latest"], Value::Number("1"), "--offset", newest),
     ("read", &["--head", "--first"], Value::Number("1"), "--count", same),
     ("read", &["--limit", "--max", "--lines", "--max-count"], Value::Word, "--count", same),
     ("read", &["--from", "--start"], Value::Word, "--offset", offset_or_time),
-    ("read", &["--since", "--after"], Value::Word, "--offset", since),
-    ("read", &["--until", "--before"], Value::Word, "--offset", until),
+    ("read", &["--after"], Value::Word, "--offset", since),
+    ("read", &["--before"], Value::Word, "--offset", until),
     ("read", &["--to", "--end"], Value::Word, "--offset", end),
     ("read", &["--json"], Value::None, "--format", json),
     ("append", &["--json"], Value::None, "--format", json),
@@ -89,12 +94,6 @@ pub(super) fn newest(n_records: &str) -> String {
 
 fn local_port(port: &str) -> String {
     format!("127.0.0.1:{port}")
-}
-
-/// A start time, as a value of `--offset`. `1h` means an hour ago.
-fn since(time: &str) -> String {
-    let ago = format!("-{time}");
-    if TimePoint::parse(&ago, utc).is_ok() { format!("@{ago}") } else { format!("@{time}") }
 }
 
 fn until(time: &str) -> String {

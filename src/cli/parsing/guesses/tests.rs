@@ -48,13 +48,14 @@ fn what_only_reads_and_has_one_meaning_is_done() {
         ("read -10", "read --offset -10"),
         ("read -10 -f", "read --offset -10 -f"),
         ("read 10:20", "read --offset 10:20"),
-        ("read --since 1h", "read --offset @-1h"),
-        ("read --since=2026-11-24T00:00:00Z", "read --offset @2026-11-24T00:00:00Z"),
-        ("read --since 2h --until 1h", "read --offset @-2h:@-1h"),
-        ("read --until 1h --since 2h", "read --offset @-2h:@-1h"),
-        ("read --tail 5", "read --offset -5"),
-        ("read --last", "read --offset -1"),
-        ("read --last --json", "read --offset -1 --format json"),
+        ("read --after 1h", "read --offset @-1h"),
+        ("read --after=2026-11-24T00:00:00Z", "read --offset @2026-11-24T00:00:00Z"),
+        ("read --before 1h --after 2h", "read --offset @-2h:@-1h"),
+        ("read --since 2h --to now", "read --since 2h --offset :@now"),
+        ("tail --since 22:00", "read --since 22:00"),
+        ("follow --tail", "read --tail 10 --follow"),
+        ("read --newest", "read --offset -1"),
+        ("read --last --json", "read --last 1 --format json"),
         ("read --from 3 --limit 2", "read --offset 3 --count 2"),
         ("read help", "read --help"),
         ("--json info", "--output json info"),
@@ -103,7 +104,9 @@ fn no_guess_stands_for_what_is_there() {
         let commands = [subcommand, &root];
         assert!(next_is_value(flag, &commands).is_some(), "{of} {flag}");
         // The flag `--latest` takes no number, so `--latest N` keeps its released meaning.
-        for typed in typed.iter().filter(|typed| typed.starts_with("--") && **typed != "--latest") {
+        let is_guess =
+            |typed: &&&str| typed.starts_with("--") && ![*flag, "--latest"].contains(typed);
+        for typed in typed.iter().filter(is_guess) {
             assert_eq!(next_is_value(typed, &commands), None, "{of} {typed}");
         }
     }
@@ -116,7 +119,7 @@ fn the_words_of_kafka_tools_are_translated() {
         ("topic produce orders -p 1 -k a", "append --topic orders -p 1 -k a"),
         ("-b h -Pt orders -K: -Z", "append --topic orders -K : -Z --server h:8400"),
         ("put orders", "append --topic orders"),
-        ("consume orders --since 1h", "read --topic orders --offset @-1h"),
+        ("consume orders --since 1h", "read --topic orders --since 1h"),
         ("consume orders -g mailer", "read --topic orders --group mailer"),
         ("consume --topic orders -g mailer", "read --topic orders --group mailer"),
         ("consume -t orders -g mailer", "read --topic orders --group mailer"),

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use clap::Arg;
 
+use crate::cli::parsing::log_alias;
+
 /// A configuration file whose values are in use, and the lines of its keys.
 #[derive(Debug)]
 pub(crate) struct ConfigFile {
@@ -19,6 +21,9 @@ pub(super) fn dotted(subcommands: &[String], name: &str) -> String {
 
 /// The flag's key in the file. `None` for flags that only make sense on the command line.
 pub(super) fn key_of(arg: &Arg) -> Option<&str> {
+    if arg.get_id() == log_alias::ID {
+        return None;
+    }
     arg.get_long().filter(|long| {
         !matches!(
             *long,
@@ -26,6 +31,10 @@ pub(super) fn key_of(arg: &Arg) -> Option<&str> {
                 | "check-config"
                 | "help"
                 | "version"
+                | "since"
+                | "until"
+                | "tail"
+                | "last"
                 | "yes"
                 | "accept-loss"
                 | "force"

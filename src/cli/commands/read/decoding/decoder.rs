@@ -65,6 +65,19 @@ impl Decoder {
         Ok(is_match)
     }
 
+    /// Whether [`Decoder::render`] would print a record, without its notes. `None` if it wouldn't, but has seen only
+    /// bytes where the filter needs JSON.
+    pub(in crate::cli::commands::read) fn is_match(
+        &self,
+        record: &RecordRef<'_>,
+    ) -> Result<Option<bool>, Failure> {
+        let Some(filter) = &self.filter else { return Ok(Some(true)) };
+        let decoded = Decoded { key: self.by_id(record, Side::Key)?, value: self.value(record)? };
+        let record = DecodedRecord { stored: *record, decoded: &decoded };
+        let is_match = record.matches(filter);
+        Ok((is_match || !record.is_undecoded_for(filter)).then_some(is_match))
+    }
+
     fn by_id(&self, record: &RecordRef<'_>, side: Side) -> Result<Part, Failure> {
         let framed = match framed(record, side) {
             Ok(Some(framed)) => framed,

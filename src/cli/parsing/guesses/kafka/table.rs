@@ -1,6 +1,6 @@
 //! The flags and settings of Kafka's tools, and what they stand for in proglog.
 
-use super::super::table::{newest, same};
+use super::super::table::same;
 use crate::text::calendar_time::CalendarTime;
 
 #[derive(Clone, Copy)]
@@ -35,7 +35,7 @@ pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     ("", &["-X", "--property", "--config"], Meaning::Property),
     ("read", &["--partitions"], Meaning::Flag("--partition", same)),
     ("read", &["-o", "--offset"], Meaning::Flag("--offset", position)),
-    ("read", &["--tail"], Meaning::Flag("--offset", newest)),
+    ("read", &["--tail"], Meaning::Flag("--tail", same)),
     ("read", &["-c", "--num", "--max-messages"], Meaning::Flag("--count", same)),
     ("read", &["--from-beginning", "-e", "--exit", "-u"], Meaning::Switch(&[])),
     ("read", &["-J"], Meaning::Switch(&["--format", "json"])),

@@ -1,0 +1,178 @@
+//! The flags of `read` that narrow its range: `--since`, `--until` and `--tail`. They describe one search, so they have
+//! no environment variables.
+
+use clap::Args;
+use jiff::Timestamp;
+
+use crate::cli::parsing::local_time;
+use crate::cli::reporting::failure::Failure;
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::time::{display_time, now_us};
+use crate::text::time_of_day::TimeOfDay;
+use crate::text::time_point::TimePoint;
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct RangeArgs {
+    /// Only records from this time on
+    ///
+    /// A time is a date (2026-12-19, '2026-12-19 22:00', RFC 3339), a Unix time, today, yesterday, or how long ago (90s,
+    /// 1h30m, 2d). Here and in --until it may also be a time of day: 22:00 or 22:00:30 for the latest that has passed,
+    /// 'today 22:00' or 'yesterday 22:00'. Without a zone, it is local time.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = since)]
+    since: Option<Limit>,
+
+    /// Only records before this time; after --since, a time of day is the first that follows
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = until)]
+    until: Option<Limit>,
+
+    /// Print only the last N matches, the oldest first [default: 10]
+    #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "10")]
+    #[arg(allow_negative_numbers = true, value_parser = tail)]
+    tail: Option<Tail>,
+
+    /// Like --tail [default: 1]
+    #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "1")]
+    #[arg(allow_negative_numbers = true, value_parser = tail, conflicts_with = "tail")]
+    last: Option<Tail>,
+}
+
+/// The value of `--since` or `--until`.
+#[derive(Clone, Copy, Debug)]
+enum Limit {
+    OfDay(TimeOfDay),
+    /// What the flag stands for in `--offset`.
+    Fixed(OffsetSpec),
+}
+
+/// The value of `--tail`.
+#[derive(Clone, Copy, Debug)]
+enum Tail {
+    Last(u64),
+    /// `+N` starts with the Nth record, as for `tail`.
+    From(u64),
+}
+
+fn since(text: &str) -> Result<Limit, String> {
+    limit(text, "")
+}
+
+fn until(text: &str) -> Result<Limit, String> {
+    limit(text, ":")
+}
+
+/// `prefix` makes a time the start or the end of a range.
+fn limit(text: &str, prefix: &str) -> Result<Limit, String> {
+    let text = text.strip_prefix('@').unwrap_or(text);
+    if let Some(time) = TimeOfDay::parse(text) {
+        return local_time::zone().map(|_| Limit::OfDay(time));
+    }
+    let spec = local_time::offset_spec(&format!("{prefix}{}", local_time::as_offset(text)));
+    spec.map(Limit::Fixed).map_err(|of_range| {
+        // The message about a single time doesn't list the forms of an offset.
+        let reason = local_time::time_point(text).err().unwrap_or(of_range);
+        reason.replace("not a time: use ", "not a time: use 22:00, 'yesterday 22:00', ")
+    })
+}
+
+fn tail(text: &str) -> Result<Tail, String> {
+    let number = text.strip_prefix('-').unwrap_or(text).parse::<u64>();
+    let number = number.map_err(|_| "use a number of records, such as 10".to_owned())?;
+    Ok(if text.starts_with('+') {
+        Tail::From(number.saturating_sub(1))
+    } else {
+        Tail::Last(number)
+    })
+}
+
+impl RangeArgs {
+    /// Whether any of the flags is given.
+    pub(super) const fn is_given(&self) -> bool {
+        self.since.is_some() || self.until.is_some() || self.tail.is_some() || self.last.is_some()
+    }
+
+    /// The number of matches that `--tail` asks for.
+    pub(super) fn n_last(&self) -> Option<u64> {
+        match self.tail.or(self.last)? {
+            Tail::Last(n_records) => Some(n_records),
+            Tail::From(_) => None,
+        }
+    }
+
+    /// The range that the flags leave of `offset`. A cursor skips nothing, so for it `--tail N` is `--offset -N`.
+    pub(super) fn narrow(
+        &self,
+        offset: OffsetSpec,
+        has_cursor: bool,
+    ) -> Result<OffsetSpec, Failure> {
+        let now_us = now_us();
+        let mut spec = offset;
+        if let Some(since) = self.since {
+            let times = since.to_spec(|time| {
+                Ok(OffsetSpec::Times { from: Some(moment(time, now_us, None)?), to: None })
+            })?;
+            spec = join(spec, times, "--since")?;
+        }
+        if let Some(until) = self.until {
+            let start_us = spec.times(now_us).first().copied();
+            let times = until.to_spec(|time| {
+                Ok(OffsetSpec::Times { from: None, to: Some(moment(time, now_us, start_us)?) })
+            })?;
+            spec = join(spec, times, "--until")?;
+        }
+
+        match self.tail.or(self.last) {
+            Some(Tail::From(offset)) => join(spec, OffsetSpec::From(offset), "--tail"),
+            Some(Tail::Last(n_records)) if has_cursor => {
+                join(spec, OffsetSpec::Newest(n_records), "--tail with a cursor")
+            }
+            _ => Ok(spec),
+        }
+    }
+}
+
+impl Limit {
+    fn to_spec(
+        self,
+        of_day: impl FnOnce(TimeOfDay) -> Result<OffsetSpec, Failure>,
+    ) -> Result<OffsetSpec, Failure> {
+        match self {
+            Limit::OfDay(time) => of_day(time),
+            Limit::Fixed(spec) => Ok(spec),
+        }
+    }
+}
+
+/// The moment that a time of day means in the local zone; see [`TimeOfDay::resolve`].
+fn moment(time: TimeOfDay, now_us: u64, start_us: Option<u64>) -> Result<TimePoint, Failure> {
+    let zone = local_time::zone().map_err(Failure::usage)?;
+    let timestamp = |micros: u64| {
+        let micros = i64::try_from(micros).unwrap_or(i64::MAX);
+        Timestamp::from_microsecond(micros).unwrap_or(Timestamp::MAX)
+    };
+    let moment = time.resolve(&zone, timestamp(now_us), start_us.map(timestamp));
+    let micros = moment.and_then(|moment| u64::try_from(moment.as_microsecond()).ok());
+    let outside = || Failure::usage("the time of day isn't between the years 1970 and 9999");
+    micros.map(TimePoint::InZone).ok_or_else(outside)
+}
+
+/// Adds what a flag says to a range. Two parts fit together only as the two ends of a span of time.
+fn join(range: OffsetSpec, added: OffsetSpec, flag: &str) -> Result<OffsetSpec, Failure> {
+    use OffsetSpec::{Start, Times};
+
+    match (range, added) {
+        (Start, _) => Ok(added),
+        (Times { from: Some(from), to: None }, Times { from: None, to: Some(to) })
+        | (Times { from: None, to: Some(to) }, Times { from: Some(from), to: None }) => {
+            if to.is_before(from) {
+                let [from, to] = [from, to].map(|time| display_time(time.to_micros(now_us())));
+                let message = format!("the range ends at {to}, before it starts at {from}");
+                return Err(Failure::usage(message).hint("--since needs the earlier time"));
+            }
+            Ok(Times { from: Some(from), to: Some(to) })
+        }
+        _ => Err(Failure::usage(format!("{flag} doesn't fit the range that another flag gives")).hint(
+            "give the range either with --offset, or with --since and --until; without a cursor, `--tail 10` prints \
+             the last 10 records of either",
+        )),
+    }
+}
