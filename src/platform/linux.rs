@@ -112,6 +112,10 @@ mod server {
         SockRef::from(socket).set_tcp_notsent_lowat(1)
     }
 
+    pub(in crate::platform) fn acknowledge_now(socket: &TcpStream) -> io::Result<()> {
+        SockRef::from(socket).set_tcp_quickack(true)
+    }
+
     pub(in crate::platform) fn abstract_address(name: &[u8]) -> io::Result<SocketAddr> {
         SocketAddr::from_abstract_name(name)
     }

@@ -101,6 +101,10 @@ switched! {
     #[cfg(feature = "program")]
     fn hold_writes_until_sent(socket: &TcpStream) -> io::Result<()>;
 
+    /// Sends the ACK that the kernel is delaying, if there is one. The portable form does nothing.
+    #[cfg(feature = "program")]
+    fn acknowledge_now(socket: &TcpStream) -> io::Result<()>;
+
     /// The address of a socket in the abstract namespace, which only Linux has.
     #[cfg(feature = "program")]
     fn abstract_address(name: &[u8]) -> io::Result<SocketAddr>;

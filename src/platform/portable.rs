@@ -107,6 +107,10 @@ mod server {
         Ok(())
     }
 
+    pub(in crate::platform) fn acknowledge_now(_: &TcpStream) -> io::Result<()> {
+        Ok(())
+    }
+
     pub(in crate::platform) fn abstract_address(_: &[u8]) -> io::Result<SocketAddr> {
         Err(io::Error::new(ErrorKind::Unsupported, "only Linux has abstract sockets: name a path"))
     }

@@ -28,6 +28,9 @@ use super::admission::{Admission, Certificate};
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
 use super::connection::peer::PeerStream;
+use super::connection::quick_ack::{
+    Acknowledge, Frames, HttpRequests, QuickAck, http2_frames, kafka_requests, tls_records,
+};
 use super::connection::send_queue::TcpTransport;
 use super::connection::slot_holder::SlotHolder;
 use super::grpc::{self, Calls, LongCalls, N_SHORT_CALLS};
@@ -83,7 +86,7 @@ pub(super) async fn serve_http(
         .await;
 }
 
-async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>(
+async fn http<S: AsyncRead + AsyncWrite + Acknowledge + TcpTransport + Send + Unpin + 'static>(
     stream: S,
     client: Client,
     router: Arc<Router>,
@@ -99,11 +102,14 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
     let router = &*router;
     let client = &client;
     let slots = &*slots;
-    let stream = ResettingStream::new(stream, progress.clone());
+    let requests = HttpRequests::default();
+    let body_length = &requests.body_length.clone();
+    let stream = ResettingStream::new(QuickAck::new(stream, requests), progress.clone());
     let admission = &Admission::by(config.protection.guard.clone());
 
     let service = service_fn(move |request: Request<Incoming>| {
         let open = (tracker.begin(!request.is_end_stream()), slots.requests.begin());
+        body_length.set(request.body().size_hint().exact());
         let version = request.version();
         let mut request = request.map(axum::body::Body::new);
         let responding = match begin_login(admission, &mut request) {
@@ -180,8 +186,9 @@ async fn handshake(
     stream: TcpStream,
     acceptor: TlsAcceptor,
     config: &ServerConfig,
-) -> Option<(TlsStream<TcpStream>, Option<Certificate>)> {
+) -> Option<(TlsStream<QuickAck<TcpStream, Frames<5>>>, Option<Certificate>)> {
     let client = stream.peer_addr().ok()?;
+    let stream = QuickAck::new(stream, tls_records());
     let accepted = acceptor.accept(stream, config.tls_handshake_timeout).await;
     let stream = accepted
         .inspect_err(|error| tracing::debug!(%client, %error, "a TLS handshake failed"))
@@ -216,7 +223,7 @@ pub(super) async fn serve_grpc(
     grpc(stream, address, certificate, calls, slots, config, shutdown).await;
 }
 
-async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+async fn grpc<S: AsyncRead + AsyncWrite + Acknowledge + Send + Unpin + 'static>(
     stream: S,
     address: Option<ClientAddress>,
     certificate: Option<Certificate>,
@@ -256,6 +263,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         })
     });
 
+    let stream = QuickAck::new(stream, http2_frames());
     let stream = SharedWrite::new(with_write_timeout(stream, config.write_stall_timeout));
     let deadline = PrefaceDeadline::new(config.header_read_timeout);
     let stream = TokioIo::new(coalescer.server(ReadDeadline::new(stream, deadline)));
@@ -301,11 +309,13 @@ pub(super) async fn serve_kafka(
     let (config, Ok(address)) = (&broker.config, stream.peer_addr()) else { return };
     let mut client = kafka::Client { address, endpoint, certificate: None };
     let Some(acceptor) = kafka_acceptor(config, client.endpoint.security) else {
+        let stream = QuickAck::new(stream, kafka_requests());
         let stream = with_write_timeout(stream, config.write_stall_timeout);
         return kafka::serve(stream, &broker, &client, &slots, shutdown).await;
     };
     let Some((stream, certificate)) = handshake(stream, acceptor, config).await else { return };
     client.certificate = certificate;
+    let stream = QuickAck::new(stream, kafka_requests());
     let stream = with_write_timeout(stream, config.write_stall_timeout);
     kafka::serve(stream, &broker, &client, &slots, shutdown).await;
 }

@@ -22,9 +22,15 @@ impl TcpTransport for PeerStream {
     }
 }
 
-impl TcpTransport for TlsStream<TcpStream> {
+impl TcpTransport for TcpStream {
     fn socket(&self) -> &TcpStream {
-        self.get_ref().0
+        self
+    }
+}
+
+impl<S: TcpTransport> TcpTransport for TlsStream<S> {
+    fn socket(&self) -> &TcpStream {
+        self.get_ref().0.socket()
     }
 }
 
