@@ -78,6 +78,13 @@ impl Tail {
         }
     }
 
+    /// Whether all that was decided for the log is applied, so that [`Tail::applied`] can take this one's place.
+    fn is_applied(&self, replica: &Replica, id: LogId) -> bool {
+        let applied = replica.log(id).map(|log| log.extent()).unwrap_or_default();
+        applied.append_offset == self.extent.append_offset
+            && applied.first_local == self.extent.first_local
+    }
+
     /// Drops the producers if they are idle, and the applier's table has all their batches.
     fn unload_if_idle(&mut self, replica: &Replica, id: LogId, now: Instant) {
         let end = self.extent.append_offset;
@@ -139,10 +146,12 @@ impl Decider {
         mem::replace(&mut self.round, next).encode()
     }
 
-    /// Forgets the tails of closed logs if producers take too much memory. All rounds have to be applied.
+    /// Forgets the tails of closed logs if producers take too much memory. A busy leader always has rounds in flight,
+    /// so the tails that those have changed stay.
     pub(super) fn limit_memory(&mut self) {
         if self.producer_bytes > MAX_TABLES_BYTES {
-            self.tails.retain(|id, _| self.replica.is_open(*id));
+            let replica = &self.replica;
+            self.tails.retain(|id, tail| replica.is_open(*id) || !tail.is_applied(replica, *id));
             self.producer_bytes = 0;
         }
     }

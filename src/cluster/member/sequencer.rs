@@ -36,7 +36,10 @@ use crate::service::{Records, ServiceError};
 
 /// With this many rounds in flight, requests accumulate, here and in the router's queue. A round that is full
 /// here doesn't wait.
-const MAX_IN_FLIGHT: usize = 2;
+///
+/// The rounds that are proposed during one sync of the WAL share the next one. With a limit of two, a request that
+/// comes during a sync would mostly wait for two more.
+const MAX_IN_FLIGHT: usize = 16;
 
 /// How long requests accumulate without progress. After that the quorum may be lost, and only openraft knows whether
 /// this node still accepts proposals.
@@ -390,9 +393,7 @@ impl Rounds {
             return deliver(proposals, Err(ProposeError::NotLeader));
         };
 
-        if self.in_flight.is_empty() {
-            decider.limit_memory();
-        }
+        decider.limit_memory();
         let mut outcomes = Vec::with_capacity(proposals.len());
         for Proposal { request, .. } in &proposals {
             let outcome = match self.pauses.rejection(request) {

@@ -127,6 +127,36 @@ async fn only_a_batch_of_the_same_transaction_is_a_duplicate() {
 }
 
 #[tokio::test]
+async fn a_leader_that_is_never_idle_frees_the_producers_of_closed_logs() {
+    let dir = tempfile::tempdir().unwrap();
+    let (consensus, resume) = alone::stalled(dir.path()).await;
+    resume();
+    let (name, id) = log();
+    // New settings close the log.
+    let change = SettingsChange::default();
+    let close = Request::Change(Change::Configure { name, id, change });
+    let decider = &mut decider_on(&consensus, [produce(0, 0), close]).await;
+    let keeps_tail = |decider: &mut Decider| {
+        decider.producer_bytes = MAX_TABLES_BYTES + 1;
+        decider.limit_memory();
+        decider.tails.contains_key(&id)
+    };
+    let round = decider.finish_round();
+    assert!(keeps_tail(decider), "the next append would get an offset that is taken");
+
+    consensus.propose(round.into()).await.await.unwrap();
+    let append = Append::new(Records::Separate(Batch::of(NewRecord::new("a"))), None);
+    decider.decide(&Request::Append { log: Default::default(), append }).await;
+    let _in_flight = decider.finish_round();
+    assert!(!keeps_tail(decider));
+    let retry = decider.decide(&produce(0, 0)).await;
+    assert!(
+        matches!(retry, Outcome::Appended { first: Offset(0), is_duplicate: true }),
+        "{retry:?}"
+    );
+}
+
+#[tokio::test]
 async fn an_idle_copy_of_a_producer_table_is_dropped_once_its_batches_are_applied() {
     let dir = tempfile::tempdir().unwrap();
     let (consensus, resume) = alone::stalled(dir.path()).await;
