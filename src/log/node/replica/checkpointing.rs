@@ -7,6 +7,7 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use super::producers::TableCopies;
 use crate::log::base::raft::RaftDir;
+use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::types::{LogError, Offset, check_removal};
 use crate::log::catalog::{Checkpoint, StoredLog};
 use crate::log::node::wal::Boundary;
@@ -108,9 +109,8 @@ impl Replica {
         // never gets ahead of it.
         self.wal.sync()?;
         let written = logs.iter().filter(|(log, now)| durable.logs.get(&log.id) != Some(now));
-        for (log, _) in written {
-            log.sync().map_err(|failure| self.fail(failure))?;
-        }
+        let written = Vec::from_iter(written.map(|(log, _)| log));
+        overlap_syncs(&written, |log| log.sync().map_err(|failure| self.fail(failure)))?;
         self.sync_new_logs(logs.iter().map(|(log, _)| log))?;
         self.check_working()?;
         debug_assert!(

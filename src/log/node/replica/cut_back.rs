@@ -10,8 +10,9 @@ use crate::log::base::types::LogError;
 use crate::log::catalog::StoredLog;
 use crate::log::index::ENTRY_BYTES;
 
-/// Removes what a log has after its end in the checkpoint, and its trimmed segments.
-pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<(), LogError> {
+/// Removes what a log has after its end in the checkpoint, and its trimmed segments. Returns whether the index was
+/// longer, as it is in a log that was in use when its node crashed.
+pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<bool, LogError> {
     let segments = dir.list()?.segments;
     for later in segments.iter().rev().take_while(|files| files.base > log.segment) {
         dir.remove_segment(*later)?;
@@ -26,7 +27,8 @@ pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<(), LogError> {
         dir.unshare(&store, dir.open_file(&store, Access::ReadWrite)?, log.position)?;
     }
     let mut trimmed = segments.iter().take_while(|files| log.has_trimmed(files));
-    trimmed.try_for_each(|files| dir.remove_segment(*files))
+    trimmed.try_for_each(|files| dir.remove_segment(*files))?;
+    Ok(was_open)
 }
 
 /// Returns whether the file was longer.

@@ -19,6 +19,7 @@ use super::applied_log::AppliedLog;
 use super::lost_dirs::lost_directory;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::Access;
+use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::types::{LogError, LogId, LogName, Offset};
 
 impl Replica {
@@ -53,15 +54,14 @@ impl Replica {
             return Ok(());
         }
 
-        for log in new {
+        overlap_syncs(&new, |log| {
             match sync_first_store(&log.dir).and_then(|()| log.dir.sync()) {
-                Ok(()) => {}
                 Err(error) if error.is_not_found() => {
-                    return Err(self.fail(self.damaged(lost_directory(&log.dir))));
+                    Err(self.fail(self.damaged(lost_directory(&log.dir))))
                 }
-                Err(error) => return Err(self.fail(error)),
+                synced => synced.map_err(|failure| self.fail(failure)),
             }
-        }
+        })?;
 
         let synced = self.folder.dir.sync().and_then(|()| self.folder.root.sync());
         synced.map_err(|failure| self.fail(failure))

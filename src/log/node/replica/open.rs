@@ -1,6 +1,7 @@
 //! The start of a node: checks everything, cuts the logs back to the checkpoint, and replays the WAL.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ use crate::log::base::format::message::DecodeError;
 use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::FileSystem;
+use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{EntryId, LogError, LogId};
 use crate::log::catalog::{Checkpoint, LogsFolder, SharedCatalog};
@@ -186,10 +188,11 @@ impl Replica {
             LostDirs::of_checkpoint(&replica.folder, &replica.durable())?
                 .create(&replica.folder)?;
         }
-        replica.roll_back()?;
+        let busy = replica.roll_back()?;
         let logs = Vec::from_iter(replica.state().logs.values().cloned());
         logs.iter().for_each(|log| log.adopt_stores(&log.segments()));
         replica.open_default_and(&damaged)?;
+        replica.open_for_replay(&busy)?;
         replica.replay()?;
         Ok(replica)
     }
@@ -201,6 +204,12 @@ impl Replica {
             .chain(damaged.iter().copied())
             .filter_map(|id| self.log(id));
         logs.try_for_each(|log| self.with_log(&log, |_| Ok(())))
+    }
+
+    /// Opens as many of these logs as may stay open. Opening a log syncs, and the replay would do that one by one.
+    fn open_for_replay(&self, busy: &[LogId]) -> Result<(), LogError> {
+        let logs = busy.iter().take(self.config.max_open_logs).filter_map(|id| self.log(*id));
+        overlap_syncs(&Vec::from_iter(logs), |log| self.with_log(log, |_| Ok(())))
     }
 
     /// Makes sure that the WAL continues from the checkpoint's last entry. Right after a snapshot was installed, the
@@ -225,14 +234,19 @@ impl Replica {
     }
 
     /// Returns the directory to the state of the checkpoint: removes all records, logs and files that the checkpoint
-    /// doesn't list.
-    fn roll_back(&self) -> Result<(), LogError> {
+    /// doesn't list. Returns the logs that were in use when the node crashed.
+    fn roll_back(&self) -> Result<Vec<LogId>, LogError> {
         self.finish_replacements()?;
         let checkpoint = self.durable();
         let raft = RaftDir::of(&self.folder.root);
-        for log in checkpoint.catalog.stored_logs() {
-            roll_back(&self.folder.log_dir(&log.name, log.id), &checkpoint.logs[&log.id])?;
-        }
+        let busy = Mutex::new(Vec::new());
+        overlap_syncs(&Vec::from_iter(checkpoint.catalog.stored_logs()), |log| {
+            if roll_back(&self.folder.log_dir(&log.name, log.id), &checkpoint.logs[&log.id])? {
+                busy.lock().push(log.id);
+            }
+            Ok(())
+        })?;
+
         let found = self.folder.list()?;
         let mut unlisted = found.iter().filter(|(id, _)| !checkpoint.logs.contains_key(id));
         unlisted.try_for_each(|(_, path)| self.folder.remove(path))?;
@@ -247,7 +261,7 @@ impl Replica {
                 .dir
                 .remove_if_there(&self.folder.dir.path.join(FileKind::Catalog.name()))?;
         }
-        Ok(())
+        Ok(mem::take(&mut *busy.lock()))
     }
 
     /// Applies the entries that are known to be committed.

@@ -7,6 +7,8 @@ use std::time::Instant;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use crate::locks::Mutex;
+use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::log::producers::{ProducerBudget, ProducerTable, TableCopy};
 
@@ -92,19 +94,31 @@ impl Replica {
     /// Saves tables as of the durable checkpoint. The caller holds `checkpointing`. Returns the tables that the disk
     /// had no space for.
     pub(super) fn save_producers(&self, copies: TableCopies) -> TableCopies {
-        let mut unsaved = Vec::new();
-        for (log, mut copy) in copies {
-            // A saved table includes the tag of its last record, which may have to be read from the log. If that fails,
-            // the table isn't saved, and the next use of the log reports the error.
-            let has_tag = !copy.needs_tag() || self.with_log(&log, |it| copy.read_tag(it)).is_ok();
-            if has_tag && log.check_exists().is_ok() {
-                // No scan can replace a torn table once the records are compacted or evicted.
-                let must_sync = self.settings(&log.name).compact || self.catalog().evicts();
-                let kept = log.producers.save_copy(&log.dir, copy, must_sync);
-                unsaved.extend(kept.map(|copy| (log, copy)));
-            }
-        }
+        let waiting = Vec::from_iter(copies.into_iter().map(|it| Mutex::new(Some(it))));
+        // A save logs its own failure.
+        let _ = overlap_syncs(&waiting, |slot| {
+            let mut slot = slot.lock();
+            *slot = slot
+                .take()
+                .and_then(|(log, copy)| self.save_table(&log, copy).map(|kept| (log, kept)));
+            Ok(())
+        });
         self.producer_budget.shrink();
-        unsaved
+        waiting.iter().filter_map(|slot| slot.lock().take()).collect()
+    }
+
+    /// Returns the copy if the disk has no space for it.
+    fn save_table(&self, log: &Arc<AppliedLog>, mut copy: TableCopy) -> Option<TableCopy> {
+        // A saved table includes the tag of its last record, which may have to be read from the log. If that fails, the
+        // table isn't saved, and the next use of the log reports the error.
+        let has_tag = !copy.needs_tag() || self.with_log(log, |it| copy.read_tag(it)).is_ok();
+        if !has_tag || log.check_exists().is_err() {
+            return None;
+        }
+        // No scan can replace a torn table once the records are compacted or evicted.
+        let must_sync = self.settings(&log.name).compact || self.catalog().evicts();
+        // Opening the log would remove the new file as the leftover of a crash, so that has to wait.
+        let _files = log.files();
+        log.producers.save_copy(&log.dir, copy, must_sync)
     }
 }

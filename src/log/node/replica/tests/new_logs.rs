@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+use std::time::Duration;
 
 use super::history::{self, History};
 use super::memory_disk::{End, MemoryDisk};
@@ -11,7 +13,8 @@ use super::random::Random;
 use super::snapshots::copy;
 use crate::log::base::simulated::disk_call::Call;
 use crate::log::fs::FileSystem;
-use crate::log::node::replica::Command;
+use crate::log::node::replica::{Command, Replica, ReplicaConfig};
+use crate::log::node::wal::Boundary;
 use crate::log::{LogId, Offset};
 
 /// Creates five logs. With two open at a time, one is then closed with records, two are open, and two have never been
@@ -174,4 +177,62 @@ fn a_log_whose_creation_met_a_full_disk_is_created_later() {
     disk.intercept(|_, _| Ok(()));
     apply_all(&replica).and_then(|()| replica.checkpoint()).unwrap();
     cut_often(&disk, &history);
+}
+
+/// Counts the syncs of logs that the calling thread does during `work`, and those of other threads.
+fn count_syncs(disk: &MemoryDisk, work: impl FnOnce()) -> [usize; 2] {
+    let caller = thread::current().id();
+    let counts = Arc::new([AtomicUsize::new(0), AtomicUsize::new(0)]);
+    let counted = Arc::clone(&counts);
+    disk.intercept(move |call, path| {
+        if matches!(call, Call::Sync | Call::SyncDir) && path.starts_with("/node/logs") {
+            counted[usize::from(thread::current().id() != caller)].fetch_add(1, Ordering::Relaxed);
+            // The disk is slow, so that no thread does all the work before the others have started.
+            thread::sleep(Duration::from_millis(1));
+        }
+        Ok(())
+    });
+    work();
+    counts.each_ref().map(|count| count.load(Ordering::Relaxed))
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_checkpoint_and_a_start_after_a_crash_overlap_the_syncs_of_many_logs() {
+    let ids = || (1..=256).map(LogId);
+    let mut history = History::empty();
+    history
+        .push_unmodelled(ids().map(|id| history::create(id, &format!("log-{}", id.0))).collect());
+    for next in 0..2 {
+        history.push_unmodelled(ids().map(|id| history::append(id, next, 1)).collect());
+    }
+    let disk = MemoryDisk::new(true);
+    let config = || ReplicaConfig { max_open_logs: 1000, ..ReplicaConfig::default() };
+    let replica = Replica::create(
+        Arc::new(disk.clone()),
+        node::dir(),
+        config(),
+        node::IDS,
+        Boundary::default(),
+    )
+    .unwrap();
+    let apply_next = || receive(&replica, &history).and_then(|()| apply_all(&replica)).unwrap();
+    // With eight threads the caller does an eighth of the syncs. One step without them would raise that above a quarter.
+    let is_overlapped = |[own, others]: [usize; 2]| own * 3 < others;
+
+    apply_next();
+    apply_next();
+    let of_checkpoint = count_syncs(&disk, || replica.checkpoint().unwrap());
+    assert!(is_overlapped(of_checkpoint), "{of_checkpoint:?}");
+
+    apply_next();
+    replica.wal().sync().unwrap();
+    let crashed = disk.after(End::Killed, &mut Random::new(1));
+    let of_start = count_syncs(&crashed, || {
+        let restarted = Replica::open(Arc::new(crashed.clone()), node::dir(), config()).unwrap();
+        apply_all(&restarted).unwrap();
+        assert!(ids().all(|id| restarted.log(id).unwrap().extent().append_offset == Offset(2)));
+        crashed.intercept(|_, _| Ok(()));
+    });
+    assert!(is_overlapped(of_start), "{of_start:?}");
 }

@@ -1,7 +1,8 @@
 //! The applier keeps the producer tables, checkpoints save them, and neither gets ahead of the logs.
 
-use std::sync::Arc;
-use std::time::Instant;
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use super::history::{self, History, value_at};
 use super::memory_disk::{End, MemoryDisk};
@@ -9,6 +10,7 @@ use super::node::{self, IDS, apply_all, follow, for_each_end, n_entries};
 use super::random::Random;
 use super::snapshots;
 use crate::log::base::format::producer::ProducerStamp;
+use crate::log::base::simulated::disk_call::Call;
 use crate::log::log::producers::{Claim, Content, Decision, IDLE_TIME, KEY_EPOCH, ProducerTable};
 use crate::log::node::replica::{Command, LogCopy, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
@@ -85,6 +87,37 @@ fn a_restarted_node_needs_no_scan() {
     let restarted = open(&disk.after(End::Killed, &mut Random::new(1)), NO_SCAN);
     assert!(restarted.logs_to_scan().is_empty());
     (0..9).for_each(|number| assert_eq!(retry(&restarted, number), duplicate(number), "TWICE"));
+}
+
+#[test]
+fn opening_a_log_does_not_remove_the_table_that_is_being_saved() {
+    let history = with_keys(2);
+    let disk = MemoryDisk::new(true);
+    let replica = create(&disk, config(NO_SCAN));
+    history.rounds.iter().for_each(|_| node::receive(&replica, &history).unwrap());
+    apply_all(&replica).unwrap();
+    let log = replica.log(LOG).unwrap();
+    replica.close_log(&log, &mut log.exclusive()).unwrap();
+
+    // Just before the new table takes its place, another thread gets time to open the log.
+    let (ask_to_open, asked) = mpsc::channel::<mpsc::Sender<()>>();
+    disk.intercept(move |call, path| {
+        if call == Call::Rename && path.to_string_lossy().contains("producers") {
+            let (report, opened) = mpsc::channel();
+            let _ = ask_to_open.send(report);
+            let _ = opened.recv_timeout(Duration::from_millis(300));
+        }
+        Ok(())
+    });
+    thread::scope(|scope| {
+        scope.spawn(|| replica.checkpoint().unwrap());
+        let report = asked.recv_timeout(Duration::from_secs(60)).expect("a table is saved");
+        replica.with_log(&log, |_| Ok(())).unwrap();
+        let _ = report.send(());
+    });
+
+    let restarted = open(&disk.after(End::Killed, &mut Random::new(1)), NO_SCAN);
+    assert_eq!(retry(&restarted, 0), duplicate(0), "TWICE");
 }
 
 #[test]
