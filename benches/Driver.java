@@ -1,7 +1,8 @@
 // Java's clients in one JVM, which stays warm from run to run. `java_driver.py` starts it.
 //
 // Each line of the input is a command, an address, a topic and the command's arguments. The response is a line with one
-// number. Any failure ends the program.
+// number. Any failure ends the program. A line `login ADDRESS USER PASSWORD CA_FILE` has no response, and makes all
+// later clients of that address use TLS and SCRAM.
 
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -42,16 +43,22 @@ public record Driver(String address, String topic) {
     // An open load sends records of this size at a fixed rate, whatever the server does.
     static final int LOAD_BYTES = 1024;
     static final byte[] TEXT = randomText(8 << 20);
+    // The settings for each address that needs a login.
+    static final Map<String, Map<String, Object>> LOGINS = new HashMap<>();
 
     public static void main(String[] arguments) throws Exception {
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error));
         var input = new BufferedReader(new InputStreamReader(System.in));
         for (String line = input.readLine(); line != null; line = input.readLine()) {
             String[] words = line.split(" ");
+            if (words[0].equals("login")) {
+                LOGINS.put(words[1], login(words[2], words[3], line.split(" ", 5)[4]));
+                continue;
+            }
             var driver = new Driver(words[1], words[2]);
             System.out.println(switch (words[0]) {
                 case "produce" -> driver.produce(number(words[3]), number(words[4]), number(words[5]));
-                case "send" -> driver.send(words[3], Path.of(line.split(" ", 5)[4]));
+                case "send" -> driver.send(words[3], number(words[4]), Path.of(line.split(" ", 6)[5]));
                 case "consume" -> driver.consume(number(words[3]));
                 case "latency" -> driver.latency(number(words[3]), number(words[4]));
                 case "stall" -> driver.stall(words[3], number(words[4]), number(words[5]));
@@ -75,10 +82,11 @@ public record Driver(String address, String topic) {
     }
 
     /** Sends each line of a file as a record, in batches with this codec. Returns the seconds that it takes. */
-    double send(String codec, Path file) throws IOException {
-        Map<String, Object> settings = Map.of("bootstrap.servers", address, "compression.type", codec);
+    double send(String codec, int batchBytes, Path file) throws IOException {
+        var settings = settings(Map.of("compression.type", codec, "batch.size", batchBytes));
         try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
                 var lines = Files.lines(file)) {
+            producer.partitionsFor(topic);
             long began = System.nanoTime();
             lines.forEach(line -> producer.send(new ProducerRecord<>(topic, line.getBytes()), Driver::check));
             producer.flush();
@@ -214,13 +222,13 @@ public record Driver(String address, String topic) {
     }
 
     KafkaProducer<byte[], byte[]> producer(int batchBytes) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", address, "batch.size", batchBytes);
+        var settings = settings(Map.of("batch.size", batchBytes));
         return new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
     }
 
     /** A consumer of all partitions. It has no group, whose forming would take longer than a run. */
     KafkaConsumer<byte[], byte[]> consumer() {
-        Map<String, Object> settings = Map.of("bootstrap.servers", address);
+        var settings = settings(Map.of());
         var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
         var partitions = consumer.partitionsFor(topic).stream();
         consumer.assign(partitions.map(each -> new TopicPartition(topic, each.partition())).toList());
@@ -228,7 +236,25 @@ public record Driver(String address, String topic) {
     }
 
     Admin admin() {
-        return Admin.create(Map.of("bootstrap.servers", address));
+        return Admin.create(settings(Map.of()));
+    }
+
+    /** Adds the address and its login to the settings of a client. */
+    Map<String, Object> settings(Map<String, Object> own) {
+        var settings = new HashMap<>(own);
+        settings.putAll(LOGINS.getOrDefault(address, Map.of()));
+        settings.put("bootstrap.servers", address);
+        return settings;
+    }
+
+    static Map<String, Object> login(String user, String password, String caFile) {
+        String module = "org.apache.kafka.common.security.scram.ScramLoginModule";
+        return Map.of(
+            "security.protocol", "SASL_SSL",
+            "ssl.truststore.type", "PEM",
+            "ssl.truststore.location", caFile,
+            "sasl.mechanism", "SCRAM-SHA-512",
+            "sasl.jaas.config", "%s required username=\"%s\" password=\"%s\";".formatted(module, user, password));
     }
 
     static byte[] randomText(int nBytes) {

@@ -12,6 +12,8 @@ from kafka_runs import Figures, Records, check_count, prepare
 
 SOURCE = Path(__file__).resolve().with_name("Driver.java")
 DEFAULT_BATCH_BYTES = 16 << 10
+# The `batch.size` that the manual recommends.
+LARGE_BATCH_BYTES = 256 << 10
 # The records a second of an open load.
 RATE = 2000
 FEW_PARTITIONS = 100
@@ -24,7 +26,11 @@ class Driver:
     batch_bytes: int
 
     def seconds(self, command: str, brokers: Brokers, topic: str, *arguments: object) -> float:
-        print(command, brokers.address, topic, *arguments, file=self.process.stdin, flush=True)
+        address = brokers.address
+        if login := brokers.login:
+            address = login.address
+            print("login", address, login.user, login.password, login.ca, file=self.process.stdin)
+        print(command, address, topic, *arguments, file=self.process.stdin, flush=True)
         response = self.process.stdout.readline()
         assert response, f"Java's clients have failed in `{command}` at {brokers.address}"
         return float(response)
@@ -32,9 +38,9 @@ class Driver:
     def produce(self, brokers: Brokers, topic: str, records: Records) -> float:
         return self.seconds("produce", brokers, topic, records.n_records, records.n_bytes, self.batch_bytes)
 
-    def send(self, brokers: Brokers, topic: str, records: Records) -> None:
+    def send(self, brokers: Brokers, topic: str, records: Records, batch_bytes: int = DEFAULT_BATCH_BYTES) -> float:
         """Produces the records of their file, with their codec."""
-        self.seconds("send", brokers, topic, records.codec, records.file().resolve())
+        return self.seconds("send", brokers, topic, records.codec, batch_bytes, records.file().resolve())
 
 
 @contextmanager
@@ -51,9 +57,14 @@ def produce_and_consume_warm(driver: Driver, brokers: Brokers, n_partitions: int
     """Rates are in k/s, and CPU times in µs for each record."""
     topic = brokers.create_topic(n_partitions)
     n_records = records.n_records
+    if records.is_compressed:
+        records.file()
     prepare(brokers)
     cpu = [brokers.cpu_seconds()]
-    producing = driver.produce(brokers, topic, records)
+    if records.is_compressed:
+        producing = driver.send(brokers, topic, records, driver.batch_bytes)
+    else:
+        producing = driver.produce(brokers, topic, records)
     brokers.wait_until_idle(0.2)
     cpu.append(brokers.cpu_seconds())
     consuming = statistics.median(driver.seconds("consume", brokers, topic, n_records) for _ in range(N_READS))

@@ -16,6 +16,7 @@ from kafka_wire import TIMEOUT_SECONDS, Connection, array, string
 from servers import WITH_KAFKA, Servers, new_servers, wait_until
 
 CREATE_TOPICS, DELETE_TOPICS = 19, 20
+TOPIC_PREFIX = "proglog-bench-"
 # A broker is idle if it uses less than this share of a core.
 IDLE_LOAD = 0.05
 # proglog's packer and the JVM's compilers, whose work doesn't depend on whether a topic has consumers.
@@ -29,15 +30,35 @@ PACKER_PAUSE_SECONDS = 1.2
 ZEROS = bytes(1 << 16)
 
 
+@dataclass(frozen=True)
+class Login:
+    """A listener with TLS, and a user who may log in there."""
+
+    address: str
+    ca: Path
+    user: str
+    password: str
+
+
 @dataclass
 class Brokers:
     address: str
     pids: list[int]
     folders: list[Path]
     topics: list[str] = field(default_factory=list)
+    # How the measured clients connect, if not at `address`.
+    login: Login | None = None
 
     def kcat(self, *flags: str) -> list[str]:
         return ["kcat", "-q", "-b", self.address, *flags]
+
+    def client(self, *flags: str) -> list[str]:
+        """Like `kcat`, for a producer or a consumer that is measured."""
+        if not self.login:
+            return self.kcat(*flags)
+        tls = ["-Xsecurity.protocol=sasl_ssl", f"-Xssl.ca.location={self.login.ca}", "-Xsasl.mechanism=SCRAM-SHA-512"]
+        user = [f"-Xsasl.username={self.login.user}", f"-Xsasl.password={self.login.password}"]
+        return ["kcat", "-q", "-b", self.login.address, *tls, *user, *flags]
 
     def metadata(self) -> dict:
         return json.loads(subprocess.check_output(self.kcat("-L", "-J")))
@@ -52,7 +73,7 @@ class Brokers:
 
     def name_topic(self) -> str:
         """A name for a new topic, which `delete_topics` will delete."""
-        self.topics.append(f"proglog-bench-{uuid.uuid4().hex[:12]}")
+        self.topics.append(f"{TOPIC_PREFIX}{uuid.uuid4().hex[:12]}")
         return self.topics[-1]
 
     def create_topic(self, n_partitions: int, settings: dict[str, str] | None = None, n_replicas: int = 0) -> str:
@@ -79,14 +100,14 @@ class Brokers:
         return sum(ends) if len(ends) == n_partitions and min(ends) >= 0 else None
 
     def produce(self, topic: str, lines: Path, *flags: str) -> None:
-        command = self.kcat("-P", "-t", topic, "-Xenable.idempotence=true", "-Xlinger.ms=10", *flags, "-l", str(lines))
-        subprocess.run(command, check=True)
+        settings = "-Xenable.idempotence=true", "-Xlinger.ms=10"
+        subprocess.run(self.client("-P", "-t", topic, *settings, *flags, "-l", str(lines)), check=True)
 
     def consumer(self, topic: str, n_records: int, *flags: str) -> list[str]:
         """A command that reads from the start, and prints one byte for each record."""
         # With a full queue, librdkafka would pause for a second.
         queue = ["-Xqueued.min.messages=10000000", "-Xqueued.max.messages.kbytes=2000000"]
-        return self.kcat("-C", "-t", topic, "-o0", f"-c{n_records}", "-f.", *queue, *flags)
+        return self.client("-C", "-t", topic, "-o0", f"-c{n_records}", "-f.", *queue, *flags)
 
     def consume(self, topic: str, n_records: int, *flags: str) -> None:
         n_consumed = len(subprocess.check_output(self.consumer(topic, n_records, "-e", *flags)))
