@@ -35,6 +35,8 @@ pub(crate) struct Fingerprint {
     pub(crate) form: [u8; 32],
     /// For Protobuf: the hash of its messages, which is the same for a text and its descriptor.
     pub(crate) messages: Option<[u8; 32]>,
+    /// For Protobuf: the hash of the indexes by which records name those messages.
+    pub(crate) indexes: Option<[u8; 32]>,
     /// For Avro and Protobuf: the hash of what is left when another tool has printed it again.
     pub(crate) lookup: Option<[u8; 32]>,
 }

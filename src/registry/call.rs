@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::error::{ApiError, INVALID_VERSION, NO_VERSION, Result, STORE_FAILED};
 use super::ids::ForeignIds;
+use super::index_warnings::IndexWarnings;
 use super::request::Request;
 use crate::decoding::{Contents, Registered, split_context};
 use crate::log::LogName;
@@ -25,6 +26,7 @@ pub(super) struct Call<'a> {
     pub(super) is_confirmed: bool,
     pub(super) schemas_topic: &'a LogName,
     pub(super) foreign_ids: ForeignIds<'a>,
+    pub(super) index_warnings: &'a IndexWarnings,
     /// For each subject and version, the versions that reference it. Only an ACL needs this.
     pub(super) users: OnceCell<HashMap<(String, i32), Vec<&'a Registered>>>,
 }
@@ -35,6 +37,8 @@ pub(super) struct Outcome {
     pub(super) body: String,
     pub(super) records: Vec<NewRecord>,
     pub(super) event: Option<Event>,
+    /// The response if the records can't be appended: a version of the schema with other message indexes.
+    pub(super) fallback: Option<String>,
 }
 
 impl Outcome {
@@ -56,13 +60,18 @@ impl<'a> Call<'a> {
         self.contents.versions(subject).rev().filter(|it| !it.is_deleted)
     }
 
+    pub(super) fn names_latest(&self) -> bool {
+        let text = self.request.segment("{version}").unwrap_or_default();
+        text == "-1" || text.eq_ignore_ascii_case("latest")
+    }
+
     /// The version that the path names.
     pub(super) fn version(&self, includes_deleted: bool) -> Result<&'a Registered> {
         let subject = self.request.subject();
         let text = self.request.segment("{version}").unwrap_or_default();
         let number = match text.parse::<i32>() {
             Ok(number @ 1..) => Some(number),
-            _ if text == "-1" || text.eq_ignore_ascii_case("latest") => None,
+            _ if self.names_latest() => None,
             _ => {
                 let message = format!(
                     "The specified version '{text}' is not a valid version id: use `latest`, or 1 to {}",

@@ -103,6 +103,12 @@ impl Identity {
             && stored_fingerprint(contents, stored).is_some_and(|it| it.lookup == own)
     }
 
+    /// Whether a stored version with the messages of this schema also has its message indexes. Only Protobuf has any.
+    pub(super) fn has_indexes_of(&self, contents: &Contents, stored: &Registered) -> bool {
+        stored_fingerprint(contents, stored)
+            .is_some_and(|it| it.indexes == self.fingerprint.indexes)
+    }
+
     fn has_references_of(&self, contents: &Contents, stored: &Registered) -> bool {
         self.references == references(contents, &stored.subject, &stored.definition)
     }
@@ -127,14 +133,15 @@ pub(super) fn stored_fingerprint(contents: &Contents, stored: &Registered) -> Op
 }
 
 fn fingerprint(definition: &Definition, schema: &Schema) -> Fingerprint {
-    let messages = match schema {
-        Schema::Protobuf(schema) => Some(digest(&[schema.messages_form()])),
+    let protobuf = match schema {
+        Schema::Protobuf(schema) => Some(schema),
         _ => None,
     };
     let with_type = |form| digest(&[definition.schema_type().into(), form]);
     Fingerprint {
         form: with_type(schema.form()),
-        messages,
+        messages: protobuf.map(|it| digest(&[it.messages_form()])),
+        indexes: protobuf.map(|it| digest(&[it.indexes_form()])),
         lookup: schema.lookup_form().map(with_type),
     }
 }

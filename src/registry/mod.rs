@@ -5,6 +5,7 @@
 //!   without I/O, and returns its response together with the `records` to append.
 //! - `request` and `call` are what a handler gets, with the rules for access. `error` has the API's errors.
 //! - `identity` says when two schemas are the same, and `ids` gives a new one its id.
+//! - `index_warnings` names the subjects whose nested Protobuf messages clients count differently.
 //! - `schemas` validates schemas, and checks their compatibility.
 //!
 //! Invariants
@@ -17,6 +18,7 @@ mod deletion;
 mod error;
 mod identity;
 mod ids;
+mod index_warnings;
 mod queries;
 mod records;
 mod registration;

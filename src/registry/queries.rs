@@ -124,9 +124,19 @@ fn readable_subjects<'a>(call: &Call<'a>) -> impl Iterator<Item = &'a str> {
     call.contents.subjects().filter(move |it| it.starts_with(&prefix) && call.may_read(it))
 }
 
+/// The version that the path names. `latest` is the newest that the caller may read, since a serializer asks for that of
+/// each file that it imports, and must not stop when another team adds a version.
 fn readable_version<'a>(call: &Call<'a>) -> Result<&'a Registered> {
-    let found = call.version(call.request.flag("deleted"));
-    call.require_version(&call.request.subject(), found.as_ref().ok().copied())?;
+    let subject = call.request.subject();
+    let includes_deleted = call.request.flag("deleted");
+    let mut found = call.version(includes_deleted);
+    if call.names_latest()
+        && let Ok(latest) = &mut found
+    {
+        let mut readable = call.readable_versions(&subject).into_iter();
+        *latest = readable.find(|it| includes_deleted || !it.is_deleted).unwrap_or(*latest);
+    }
+    call.require_version(&subject, found.as_ref().ok().copied())?;
     found
 }
 

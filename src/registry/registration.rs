@@ -91,7 +91,8 @@ impl Submission {
     }
 
     /// Finds the schema in any spelling; the closest one wins. Two Protobuf texts with the same messages may differ in
-    /// their options, and a reprinted schema has lost attributes, so those match only in a lookup.
+    /// their options, and a reprinted schema has lost attributes, so those match only in a lookup. A version with other
+    /// message indexes comes last.
     fn find<'a>(
         &self,
         call: &Call<'_>,
@@ -103,12 +104,15 @@ impl Submission {
             identity.has_messages_of(call.contents, it)
                 && (is_lookup || is_descriptor(&it.definition) != is_descriptor(&self.definition))
         };
-        let same = among.iter().copied().find(|it| identity.is_of(call.contents, it));
-        let found = same.or_else(|| among.iter().copied().find(has_messages));
-        if found.is_some() || !is_lookup {
-            return found;
-        }
-        among.iter().copied().find(|it| identity.is_reprint_of(call.contents, it))
+        let is_reprint = |it: &&Registered| is_lookup && identity.is_reprint_of(call.contents, it);
+        let versions = || among.iter().copied();
+        let same = versions().filter(|it| identity.is_of(call.contents, it));
+        let mut found =
+            same.chain(versions().filter(has_messages)).chain(versions().filter(is_reprint));
+
+        let closest = found.next()?;
+        let mut all = std::iter::once(closest).chain(found);
+        Some(all.find(|it| identity.has_indexes_of(call.contents, it)).unwrap_or(closest))
     }
 
     /// Rejects what a new version can't have.
@@ -183,10 +187,39 @@ fn find_or_add(call: &Call<'_>) -> Result<Outcome> {
         return Ok(registered(found));
     }
     let (schema, identity) = submission.parse(call, &subject)?;
-    if let Some(found) = submission.find(call, &identity, &versions, false) {
+    let found = submission.find(call, &identity, &versions, false);
+    let new = NewVersion { submission, schema, identity, id, version };
+    let Some(found) = found else { return add(call, new, is_import) };
+    if new.identity.has_indexes_of(call.contents, found) {
         return Ok(registered(found));
     }
 
+    // Under the id that was found, a nested record would be read as another type, so the schema gets its own version.
+    // But that must neither make an old schema the latest, nor stop a producer that has worked so far.
+    let is_latest = call.live(&subject).next().is_some_and(|it| std::ptr::eq(it, found));
+    if is_latest
+        && !is_import
+        && call.require_complete().is_ok()
+        && let Ok(added) = add(call, new, is_import)
+    {
+        return Ok(Outcome { fallback: Some(registered(found).body), ..added });
+    }
+    call.index_warnings.warn(&subject);
+    Ok(registered(found))
+}
+
+/// A valid schema, with the id and the version that its client has asked for.
+struct NewVersion {
+    submission: Submission,
+    schema: Schema,
+    identity: Identity,
+    id: Option<u32>,
+    version: Option<i32>,
+}
+
+fn add(call: &Call<'_>, new: NewVersion, is_import: bool) -> Result<Outcome> {
+    let NewVersion { submission, schema, identity, id, version } = new;
+    let subject = call.request.subject();
     if !call.may(&subject, Need::Append) {
         return Err(ApiError::new(DENIED, "A new version needs the permission `produce`"));
     }
@@ -292,6 +325,9 @@ fn find_version(call: &Call<'_>) -> Result<Outcome> {
     if found.is_none() {
         let (_, identity) = submission.parse(call, &subject)?;
         found = submission.find(call, &identity, &versions, true);
+        if found.is_some_and(|it| !identity.has_indexes_of(call.contents, it)) {
+            call.index_warnings.warn(&subject);
+        }
     }
     let found = found.ok_or_else(|| ApiError::new(NO_SCHEMA, "Schema not found"))?;
     Ok(Outcome::of(&describe(call, found)?))

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::call::{Call, Outcome};
 use super::error::{ApiError, Result, STORE_FAILED, TIMED_OUT};
 use super::ids::{ForeignIds, IdsByForm};
+use super::index_warnings::IndexWarnings;
 use super::request::Request;
 use super::routes::Route;
 use crate::locks::Mutex;
@@ -37,6 +38,7 @@ const MAX_QUERIES: usize = 4;
 pub(crate) struct SchemaRegistry {
     schemas: Arc<Schemas>,
     ids_by_form: Mutex<IdsByForm>,
+    index_warnings: IndexWarnings,
     checks: Arc<Semaphore>,
     queries: Arc<Semaphore>,
     /// The changes of one server take turns, since only one of those on the same snapshot could succeed.
@@ -57,6 +59,8 @@ struct Attempts<'a> {
     deadline: Instant,
     turn: Option<tokio::sync::MutexGuard<'a, ()>>,
     unanswered: Option<Unanswered>,
+    /// The fallback of the last outcome.
+    fallback: Option<String>,
 }
 
 impl SchemaRegistry {
@@ -64,6 +68,7 @@ impl SchemaRegistry {
         SchemaRegistry {
             schemas,
             ids_by_form: Mutex::default(),
+            index_warnings: IndexWarnings::default(),
             checks: Arc::new(Semaphore::new(MAX_CHECKS)),
             queries: Arc::new(Semaphore::new(MAX_QUERIES)),
             turn: tokio::sync::Mutex::default(),
@@ -92,7 +97,11 @@ impl SchemaRegistry {
                 }
                 last = Arc::clone(&snapshot);
                 let registry = Arc::clone(&self);
-                let _ = spawn_blocking(move || registry.foreign_ids(&snapshot).update()).await;
+                let parse_new = move || {
+                    registry.index_warnings.check_new(&snapshot);
+                    registry.foreign_ids(&snapshot).update();
+                };
+                let _ = spawn_blocking(parse_new).await;
             }
             sleep(FOLLOW_INTERVAL).await;
         }
@@ -122,7 +131,8 @@ impl SchemaRegistry {
         }
 
         let deadline = Instant::now() + RETRY_TIME;
-        let mut attempts = Attempts { route, request, deadline, turn: None, unanswered: None };
+        let mut attempts =
+            Attempts { route, request, deadline, turn: None, unanswered: None, fallback: None };
         let error = loop {
             let cause = match self.attempt(&mut attempts).await {
                 Ok(Some(body)) => return Ok(body),
@@ -139,6 +149,10 @@ impl SchemaRegistry {
             }
         };
 
+        if let Some(body) = attempts.fallback {
+            self.index_warnings.warn(&attempts.request.subject());
+            return Ok(body);
+        }
         Err(if attempts.unanswered.is_some() { unknown_outcome() } else { error })
     }
 
@@ -157,7 +171,9 @@ impl SchemaRegistry {
         }
         // Once another record has its offset, the earlier attempt can't be stored any more.
         attempts.unanswered.take_if(|earlier| earlier.offset < snapshot.next);
+        attempts.fallback = None;
         let outcome = self.decide(attempts.route, &request, &snapshot, true).await?;
+        attempts.fallback.clone_from(&outcome.fallback);
         if outcome.records.is_empty() {
             return Ok(Some(outcome.body));
         }
@@ -210,6 +226,7 @@ impl SchemaRegistry {
                 is_confirmed,
                 schemas_topic: &registry.schemas.topic,
                 foreign_ids: registry.foreign_ids(&snapshot),
+                index_warnings: &registry.index_warnings,
                 users: OnceCell::new(),
             };
 

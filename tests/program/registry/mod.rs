@@ -2,6 +2,7 @@
 //!
 //! - `api`: every route, and its errors
 //! - `access`: every route with an ACL
+//! - `indexes`: nested Protobuf messages, which clients count in two ways
 //! - `reviving`: the way back for schemas that were deleted for good
 //! - `spellings`: schemas that other tools have printed again
 //! - `tools`: the requests of health checks, Terraform's provider, Kafbat and AKHQ
@@ -9,6 +10,7 @@
 
 mod access;
 mod api;
+mod indexes;
 mod reviving;
 mod spellings;
 mod storage;

@@ -66,6 +66,14 @@ public class Clients {
                 protobufDeserializer.configure(settings, false);
                 Message read = protobufDeserializer.deserialize(topic, task.get("record").binaryValue());
                 return JSON.readTree(JsonFormat.printer().print(read));
+            case "type PROTOBUF":
+                var typeReader = new KafkaProtobufDeserializer<Message>();
+                typeReader.configure(settings, false);
+                var types = new ArrayList<String>();
+                for (JsonNode record : task.get("records")) {
+                    types.add(typeReader.deserialize(topic, record.binaryValue()).getDescriptorForType().getFullName());
+                }
+                return types;
             case "manage":
                 return manage(new RestService((String) settings.get("schema.registry.url")), topic, schema);
             default:

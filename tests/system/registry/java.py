@@ -5,6 +5,7 @@ import json
 from functools import partial
 from pathlib import Path
 
+import nested_messages
 import reprints
 from api import URL, register, server
 from broker import ROOT, produce
@@ -125,6 +126,29 @@ def check_a_java_producer_needs_no_rule_for_its_imports() -> None:
     tasks = [write_task(topic, login | mode) for mode in modes]
     with server("--users-file users --acl-policy-file policy.csv --insecure"):
         assert java("8", tasks) == [record] * len(tasks)
+
+
+def check_a_java_producer_outlives_a_new_version_of_its_import() -> None:
+    topic = Orders("shop", "PROTOBUF")
+    with server():
+        record = encoded(topic.write_in_python())
+        register(topic.name, topic.address.replace("= 1;", "= 1; string street = 2;"), "PROTOBUF")
+    Path("policy.csv").write_text(f"p, shop, {topic.topic}, produce\n")
+    add_user("shop", "secret")
+    login = {"basic.auth.credentials.source": "USER_INFO", "basic.auth.user.info": "shop:secret"}
+    task = write_task(topic, login | ONLY_LOOKS_UP | {"use.latest.version": True})
+    with server("--users-file users --acl-policy-file policy.csv --insecure"):
+        assert java("8", [task]) == [record]
+
+
+def check_java_reads_pythons_nested_records_as_their_own_types() -> None:
+    with server():
+        topics = nested_messages.write_topics()
+        tasks = [
+            {"do": "type PROTOBUF", "topic": topic, "records": [encoded(it) for it in records.values()]}
+            for topic, records in topics.items()
+        ]
+        assert java("8", tasks) == [list(records) for records in topics.values()]
 
 
 def check_the_java_client_manages_a_subject_as_akhq_does() -> None:

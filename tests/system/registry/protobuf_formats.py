@@ -4,6 +4,7 @@ import base64
 import importlib
 import json
 import os
+from collections.abc import MutableSequence
 from pathlib import Path
 from random import Random
 from urllib.parse import quote
@@ -12,7 +13,7 @@ import generated_protobuf
 import google
 from api import ok, register, server
 from broker import WITH_NODE_MODULES
-from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet
+from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet
 from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import Message
 from programs import run
@@ -52,8 +53,18 @@ def public_files() -> dict[str, FileDescriptorProto]:
     return {name: file for name, file in files.items() if file.syntax != "editions"}
 
 
+def fill_placeholders(messages: MutableSequence[DescriptorProto]) -> None:
+    """Moves the message of each map and group back to the place that an empty message has kept for it."""
+    by_name = {it.name: DescriptorProto.FromString(it.SerializeToString()) for it in messages}
+    names = dict.fromkeys(name.removesuffix("_IndexPlaceholder") for name in by_name)
+    del messages[:]
+    messages.extend(by_name[name] for name in names)
+
+
 def reduce(part: Message) -> None:
-    """Clears the options that may be dropped, and the JSON names that follow from the names."""
+    """Clears the placeholders, the options that may be dropped, and the JSON names that follow from the names."""
+    if isinstance(part, FileDescriptorProto | DescriptorProto):
+        fill_placeholders(part.nested_type if isinstance(part, DescriptorProto) else part.message_type)
     if isinstance(part, FieldDescriptorProto):
         first, *others = part.name.split("_")
         if part.json_name == first + "".join(word[:1].upper() + word[1:] for word in others):

@@ -3,6 +3,7 @@
 //! - `resolve` validates a parsed text, and gives its types their full names. `skipped` validates its options.
 //! - `compile` makes a descriptor of a text, and `print` a text of a descriptor, since each client reads only one.
 //! - `form` decides which schemas share an id, and `outline` which have the same messages.
+//! - `indexes` keeps the positions by which records name their messages.
 //! - `check` compares a reader with a writer. `maps` finds the entries of maps, however they are spelled.
 //!
 //! `decoding` parses and links the files, so the records of each valid schema can be decoded.
@@ -10,6 +11,7 @@
 mod check;
 mod compile;
 mod form;
+mod indexes;
 mod maps;
 mod names;
 mod outline;
@@ -26,6 +28,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost_reflect::prost_types::FileDescriptorProto;
 
+use self::indexes::{Indexes, remove_placeholders};
 use self::names::FILE_NAME;
 use self::outline::{outline, outline_with};
 use super::text::Text;
@@ -40,10 +43,12 @@ type Imports<'a> = HashMap<&'a str, Arc<ProtoFile>>;
 
 #[derive(Debug)]
 pub(crate) struct ProtobufSchema {
-    /// The schema's own file, followed by those that it imports.
+    /// The schema's own file without placeholders, followed by those that it imports.
     linked: ProtoSchema,
     /// The entries of its maps, also those that are spelled out.
     entries: HashSet<MessageId>,
+    /// The message indexes of its text.
+    indexes_form: Vec<u8>,
     /// The text that was sent, or the printed descriptor.
     text: String,
     /// The descriptor, if that was sent.
@@ -53,7 +58,7 @@ pub(crate) struct ProtobufSchema {
 impl ProtobufSchema {
     pub(super) fn parse(text: &str, references: &[Text<'_>]) -> Result<Self, SchemaError> {
         let imports = parse_imports(references)?;
-        let file = parse_descriptor(FILE_NAME, text)?;
+        let mut file = parse_descriptor(FILE_NAME, text)?;
         if is_empty(&file) {
             return Err(SchemaError::new("it declares nothing"));
         }
@@ -62,8 +67,10 @@ impl ProtobufSchema {
         };
 
         // A descriptor is valid if its text is, and says the same. So each client can read each valid schema.
-        let linked = link(&file, &imports)?;
+        ProtoFile::new(&file)?;
         let text = print::print(&file);
+        remove_placeholders(&mut file.message_type);
+        let linked = link(&file, &imports)?;
         drop(file);
         let printed = parse_descriptor(FILE_NAME, &text)
             .map_err(SchemaError::from)
@@ -81,9 +88,16 @@ impl ProtobufSchema {
         imports: &Imports<'_>,
     ) -> Result<Self, SchemaError> {
         skipped::check_skipped(&text)?;
+        // The tables limit the length of the full names, which the indexes hold too.
+        ProtoFile::new(&file)?;
+        let indexes = Indexes::of_text(&file);
+        remove_placeholders(&mut file.message_type);
         let linked = link(&file, imports)?;
         resolve::resolve(&mut file, &linked)?;
-        Ok(ProtobufSchema { entries: maps::entries(&linked), linked, text, descriptor: None })
+
+        let entries = maps::entries(&linked);
+        let indexes_form = indexes.form(&entries.iter().map(|it| linked.name(*it)).collect());
+        Ok(ProtobufSchema { linked, entries, indexes_form, text, descriptor: None })
     }
 
     pub(super) fn form(&self) -> Vec<u8> {
@@ -115,6 +129,16 @@ impl ProtobufSchema {
     /// Like [`ProtobufSchema::messages_form`], but a map may be spelled out.
     pub(super) fn lookup_form(&self) -> Vec<u8> {
         outline_with(&self.linked, |id| self.entries.contains(&id)).into_bytes()
+    }
+
+    /// For two files with the same messages, this is equal if each client gives each message the same indexes in both.
+    pub(crate) fn indexes_form(&self) -> Vec<u8> {
+        self.indexes_form.clone()
+    }
+
+    /// Whether the text of a descriptor has placeholders. The descriptor isn't validated.
+    pub(crate) fn needs_placeholders(descriptor: &str) -> bool {
+        parse_descriptor(FILE_NAME, descriptor).is_ok_and(|file| print::has_placeholders(&file))
     }
 
     /// A text as it was sent, or a descriptor as a text without custom options.

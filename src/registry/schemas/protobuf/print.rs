@@ -1,7 +1,9 @@
 //! Prints a descriptor as a text, without its custom options, for clients that parse only texts.
 //!
-//! A descriptor has a nested message for each map and group, which a text declares with its field. The other nested
-//! messages are printed between those fields, so that all keep their order, and thereby their message indexes.
+//! A descriptor has a nested message for each map and group, which a text declares with its field. Each other nested
+//! message has to keep its index, whether or not a client counts those. So it is printed before such fields, and if it
+//! follows one in the descriptor, a placeholder takes that position. Spelling a map out would also keep the indexes,
+//! but `protoc` and Go's client reject that.
 
 use std::collections::{HashMap, HashSet};
 
@@ -12,6 +14,7 @@ use prost_reflect::prost_types::{
 };
 use prost_reflect::{ReflectMessage, Value};
 
+use super::indexes::placeholder_name;
 use super::names::{entry_name, json_name, keyword};
 use crate::decoding::protobuf::MAX_FIELD_NUMBER;
 
@@ -37,12 +40,19 @@ pub(super) fn print(file: &FileDescriptorProto) -> String {
     printer.text
 }
 
+/// Whether the text of a descriptor has a placeholder.
+pub(super) fn has_placeholders(file: &FileDescriptorProto) -> bool {
+    Nested::new(&file.message_type, &[], &file.extension).has_placeholders_within()
+}
+
 /// The messages that are declared directly in a file or a message.
 struct Nested<'a> {
     messages: &'a [DescriptorProto],
     positions: HashMap<&'a str, usize>,
     /// By its position, the map or group that declares a message.
     owners: HashMap<usize, &'a FieldDescriptorProto>,
+    /// The position after the last message that no field declares.
+    declared_end: usize,
     n_printed: usize,
 }
 
@@ -53,7 +63,8 @@ impl<'a> Nested<'a> {
         extensions: &'a [FieldDescriptorProto],
     ) -> Nested<'a> {
         let positions = messages.iter().map(DescriptorProto::name).zip(0..).collect();
-        let mut nested = Nested { messages, positions, owners: HashMap::new(), n_printed: 0 };
+        let mut nested =
+            Nested { messages, positions, owners: HashMap::new(), declared_end: 0, n_printed: 0 };
         for field in fields.iter().chain(extensions) {
             if let Some(position) = nested.type_of(field)
                 && (field.r#type() == Type::Group || is_map(field, &messages[position]))
@@ -61,7 +72,23 @@ impl<'a> Nested<'a> {
                 nested.owners.insert(position, field);
             }
         }
+        let last = (0..messages.len()).rfind(|position| !nested.owners.contains_key(position));
+        nested.declared_end = last.map_or(0, |last| last + 1);
         nested
+    }
+
+    fn of(message: &'a DescriptorProto) -> Nested<'a> {
+        Nested::new(&message.nested_type, &message.field, &message.extension)
+    }
+
+    fn has_placeholders(&self) -> bool {
+        self.owners.keys().any(|position| *position < self.declared_end)
+    }
+
+    /// Parsing has limited the depth of the messages.
+    fn has_placeholders_within(&self) -> bool {
+        self.has_placeholders()
+            || self.messages.iter().any(|it| Nested::of(it).has_placeholders_within())
     }
 
     fn type_of(&self, field: &FieldDescriptorProto) -> Option<usize> {
@@ -104,7 +131,10 @@ impl Printer {
     /// Parsing has limited the depth of the messages.
     fn body(&mut self, message: &DescriptorProto) {
         self.options(&message.options);
-        let mut nested = Nested::new(&message.nested_type, &message.field, &message.extension);
+        let mut nested = Nested::of(message);
+        if nested.has_placeholders() {
+            self.messages_before(nested.declared_end, &mut nested);
+        }
         self.fields(message, &mut nested);
         self.declarations(&mut nested, &message.enum_type, &message.extension);
         for range in &message.extension_range {
@@ -172,6 +202,11 @@ impl Printer {
             let message = &nested.messages[nested.n_printed];
             match nested.owners.get(&nested.n_printed) {
                 None => self.block(&format!("message {}", message.name()), |it| it.body(message)),
+                Some(_) if nested.n_printed < nested.declared_end => {
+                    let name =
+                        placeholder_name(message.name(), |it| nested.positions.contains_key(it));
+                    self.line(&format!("message {name} {{}}"));
+                }
                 Some(owner) if owner.extendee.is_some() => self.extension(owner, nested),
                 Some(_) => {}
             }
@@ -192,8 +227,10 @@ impl Printer {
     ) {
         self.messages_before(nested.messages.len(), nested);
         enums.iter().for_each(|values| self.enumeration(values));
-        for field in extensions.iter().filter(|field| nested.declared_by(field).is_none()) {
-            self.extension(field, nested);
+        for field in extensions {
+            if nested.declared_by(field).is_none_or(|position| position < nested.declared_end) {
+                self.extension(field, nested);
+            }
         }
     }
 

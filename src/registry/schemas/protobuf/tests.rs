@@ -103,9 +103,9 @@ message M {
   required string a = 1 [default = "ü\"\n'", json_name = "A"];
   message First {
   }
-  map<string, .google.protobuf.Duration> by_name = 2;
   message Second {
   }
+  map<string, .google.protobuf.Duration> by_name = 2;
   oneof one {
     bytes b = 3 [default = "\000"];
     group G = 4 {
@@ -119,12 +119,12 @@ message M {
   reserved "old";
 }
 
+message Last {
+}
+
 extend .shop.M {
   repeated group Added = 100 {
   }
-}
-
-message Last {
 }
 
 enum E {
@@ -142,6 +142,49 @@ service S {
     assert!(ProtobufSchema::is_descriptor(&descriptor) && !ProtobufSchema::is_descriptor(text));
     assert_eq!(valid(&descriptor).as_text(), text);
     assert_eq!(valid(&descriptor).serialized().unwrap(), descriptor);
+}
+
+#[test]
+fn a_message_after_a_map_or_a_group_keeps_its_index_in_the_text() {
+    let text = "message M { map<bool, M> a = 1; optional group G = 2 {} message AEntry_IndexPlaceholder {
+        optional bool b = 1; } map<bool, M> c = 3; extensions 9; } extend M { optional group X = 9 {} } message N {}";
+    let printed = r#"syntax = "proto2";
+
+message M {
+  message AEntry_IndexPlaceholder_ {}
+  message G_IndexPlaceholder {}
+  message AEntry_IndexPlaceholder {
+    optional bool b = 1;
+  }
+  map<bool, .M> a = 1;
+  optional group G = 2 {
+  }
+  map<bool, .M> c = 3;
+  extensions 9;
+}
+message X_IndexPlaceholder {}
+
+message N {
+}
+
+extend .M {
+  optional group X = 9 {
+  }
+}
+"#;
+    let descriptor = valid(text).serialized().unwrap();
+    let sent = valid(&descriptor);
+    assert_eq!(sent.as_text(), printed);
+    assert!(ProtobufSchema::needs_placeholders(&descriptor));
+    assert_ne!(valid(text).indexes_form(), sent.indexes_form());
+
+    let compiled_again = valid(printed).serialized().unwrap();
+    assert!(!ProtobufSchema::needs_placeholders(&compiled_again));
+    for twin in [valid(printed), valid(&compiled_again)] {
+        assert_eq!(twin.messages_form(), valid(text).messages_form());
+        assert_eq!(twin.indexes_form(), sent.indexes_form());
+        assert_verdict(&twin, &valid(text), "");
+    }
 }
 
 #[test]
