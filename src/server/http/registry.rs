@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::{Method, StatusCode};
 use utoipa::PartialSchema;
 use utoipa::openapi::path::{Operation, OperationBuilder, ParameterBuilder, ParameterIn};
 use utoipa::openapi::{Required, ResponseBuilder};
@@ -16,7 +16,7 @@ use super::coding::Coding;
 use super::context::Context;
 use super::problem::Problem;
 use super::resource::{Resource, boxed};
-use super::welcome;
+use super::{health, welcome};
 use crate::log::LogName;
 use crate::registry::{self, ApiError, Permissions, ROUTES, Route, SchemaRegistry};
 use crate::security::AccessError;
@@ -27,6 +27,17 @@ const MEDIA_TYPE: HeaderValue = HeaderValue::from_static("application/vnd.schema
 
 /// Serializers ask for paths below this one first, and go on only after a 404.
 const ASSOCIATIONS: &str = "associations";
+
+/// The paths at which health checks ask Redpanda's registry, Karapace and Confluent's, each with its response. They
+/// fail whenever `/readyz` does.
+const HEALTH_CHECKS: [(&str, &str); 3] = [
+    ("/status/ready", "{}"),
+    (
+        "/_health",
+        r#"{"healthy":true,"schema_registry_ready":true,"status":{"schema_registry_ready":true}}"#,
+    ),
+    ("/v1/metadata/id", r#"{"scope":{"path":[],"clusters":{}}}"#),
+];
 
 const PARAMETERS: [(&str, &str); 15] = [
     (
@@ -62,7 +73,16 @@ pub(super) fn resources(registry: &Arc<SchemaRegistry>) -> Vec<Resource> {
             resource.with_operation(route.method, describe(route), handler)
         })
     };
-    ROUTES.chunk_by(|one, next| one.path == next.path).map(resource).collect()
+    let of_api = ROUTES.chunk_by(|one, next| one.path == next.path).map(resource);
+    of_api.chain(HEALTH_CHECKS.map(|(path, body)| health_check(path, body))).collect()
+}
+
+fn health_check(path: &'static str, body: &'static str) -> Resource {
+    let respond = move |context: Context, request: Request| async move {
+        let readiness = health::readyz(context, request).await;
+        readiness.map(|_| ([(CONTENT_TYPE, "application/json")], body))
+    };
+    Resource::open(path, boxed(respond))
 }
 
 fn first_segment(path: &str) -> &str {
@@ -82,7 +102,12 @@ pub(super) fn is_open(path: &str) -> bool {
 
 /// Whether a tool asks for the bare address, to learn whether a registry is there.
 pub(super) fn is_probe(app: &App, request: &Request) -> bool {
-    app.logs.vitals.has_registry && welcome::is_bare(request) && !welcome::is_visit(request)
+    // HAProxy's check sends OPTIONS by default.
+    app.logs.vitals.has_registry
+        && matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS)
+        && request.uri().path() == "/"
+        && request.body().is_end_stream()
+        && !welcome::is_visit(request)
 }
 
 /// The response of other registries to a probe. Some tools go on only after exactly this body.

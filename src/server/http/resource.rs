@@ -86,7 +86,12 @@ impl Resource {
         path: &'static str,
         respond: impl Fn() -> Response + Send + Sync + 'static,
     ) -> Resource {
-        let handler = (boxed(move |_, _| ready(respond())), Access::Open);
+        Resource::open(path, boxed(move |_, _| ready(respond())))
+    }
+
+    /// Something that everybody may get, and that isn't part of the API.
+    pub(super) fn open(path: &'static str, handler: Handler) -> Resource {
+        let handler = (handler, Access::Open);
         Resource {
             handlers: vec![("GET", handler.clone()), ("HEAD", handler)],
             ..Resource::at(path)

@@ -131,7 +131,12 @@ impl Router {
             Some(self.paths.at(path).ok()?.value)
         };
         let found = at(request).or_else(|| at(path::normalize_unless_redirected(request)));
-        found.map_or(&self.fallback, |operations| operations.of(request.method()))
+
+        // Other registries answer HEAD like GET, and `curl --head` and `wget --spider` wait for that.
+        let is_like_get = registry::is_probe(&self.app, request)
+            || (request.method() == Method::HEAD && is_for_registry(&self.app, request));
+        let method = if is_like_get { &Method::GET } else { request.method() };
+        found.map_or(&self.fallback, |operations| operations.of(method))
     }
 
     fn begin(&self, operation: &Operation, request: Request, client: &Client) -> Begun {

@@ -11,7 +11,7 @@ use super::accept;
 const PAGE: &str = include_str!("welcome.html");
 
 /// Whether a request is a GET of `/` without a body. Clients of the Go original send one.
-pub(super) fn is_bare(request: &Request) -> bool {
+fn is_bare(request: &Request) -> bool {
     request.method() == Method::GET && request.uri().path() == "/" && request.body().is_end_stream()
 }
 

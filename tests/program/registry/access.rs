@@ -93,7 +93,9 @@ fn the_bare_address_needs_a_login_but_no_rule() {
     let stranger = log_in(&server, "stranger");
     assert_eq!(stranger.call("GET /"), json!({}));
     assert_eq!(stranger.send("GET /", &json!({"offset": 0})).0, 403);
-    assert_eq!(Client::of(&server.servers).send("GET /", &Value::Null).0, 401);
+    let anonymous = Client::of(&server.servers);
+    assert_eq!(anonymous.send("GET /", &Value::Null).0, 401);
+    assert_eq!(anonymous.call("GET /status/ready"), json!({}));
 }
 
 #[test]
@@ -157,6 +159,16 @@ fn a_reader_gets_the_references_but_a_producer_cannot_add_a_hidden_one() {
     assert_eq!(producer.register("pay-value", &list_of("part")), id);
     consumer.call("GET /subjects/part/versions/1");
     consumer.fails("GET /subjects/part/versions/2", 40301);
+    for name in ["latest", "-1"] {
+        let line = format!("GET /subjects/part/versions/{name}");
+        assert_eq!(consumer.call(&line)["version"], 1);
+        assert_eq!(root.call(&line)["version"], 2);
+        log_in(&server, "stranger").fails(&line, 40301);
+    }
+    assert_eq!(
+        consumer.call("GET /subjects/part/versions/latest/schema")["fields"][1],
+        Value::Null
+    );
     assert_eq!(consumer.call(&format!("GET /schemas/ids/{id}/subjects")), json!(["pay-value"]));
 
     // kafkajs's client sends this after a first registration.

@@ -35,6 +35,25 @@ fn the_bare_address_answers_health_checks_browsers_and_the_originals_clients() {
 }
 
 #[test]
+fn the_health_checks_of_other_registries_pass_only_with_the_flag() {
+    let with_flag = start();
+    let without = block_on(Servers::standalone(&[]));
+    for (line, status_without) in [
+        ("HEAD /", 405),
+        ("OPTIONS /", 405),
+        ("HEAD /subjects", 404),
+        ("HEAD /config/", 404),
+        ("GET /status/ready", 404),
+        ("HEAD /_health", 404),
+        ("GET /v1/metadata/id", 404),
+    ] {
+        let status = |servers: &Servers| block_on(servers.call(0, line, "", "")).unwrap().0;
+        assert_eq!([status(&with_flag), status(&without)], [200, status_without], "{line}");
+    }
+    assert_eq!(Client::of(&with_flag).call("GET /_health")["schema_registry_ready"], true);
+}
+
+#[test]
 fn terraform_creates_reads_and_destroys_a_schema() {
     let servers = start();
     let client = client(&servers, MEDIA_TYPE, &format!("{MEDIA_TYPE},application/json"));
