@@ -31,6 +31,7 @@ pub fn kafka_response(bytes: &[u8]) {
     decode::<topics::Metadata<'_>>(&bytes, 4..=10);
     decode::<topics::DescribeConfigs<'_>>(&bytes, 1..=2);
     decode::<groups::ListGroups>(&bytes, 1..=5);
+    decode::<groups::FindCoordinator<'_>>(&bytes, 1..=2);
     decode::<groups::DescribeGroups<'_>>(&bytes, 1..=2);
     decode::<groups::ConsumerGroupDescribe<'_>>(&bytes, 0..=0);
     decode::<groups::OffsetFetch<'_>>(&bytes, 3..=5);

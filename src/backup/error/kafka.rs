@@ -93,9 +93,9 @@ pub(crate) enum KafkaCopyError {
     #[error("the offsets of {groups} weren't copied: {cause}")]
     UnreadableGroups { groups: String, cause: KafkaError },
 
-    /// Clients can't move to the copy yet. Each reason has a remedy.
+    /// Clients can't move to the copy yet. The remedies follow the order of the reasons.
     #[error("the copy isn't final: {}", reasons.join("; "))]
-    NotFinal { reasons: Vec<String>, remedies: Vec<&'static str> },
+    NotFinal { reasons: Vec<String>, remedies: Vec<String> },
 }
 
 impl KafkaCopyError {

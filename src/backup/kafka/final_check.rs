@@ -9,6 +9,9 @@ use crate::backup::session::Session;
 use crate::log::GroupChange;
 use crate::text::words::named;
 
+/// The topic of a schema registry, whose records the copy needs although its name is like a provider's.
+const SCHEMAS: &str = "_schemas";
+
 /// One reason why a copy isn't final, and what to do about it.
 type Obstacle = (String, &'static str);
 
@@ -19,7 +22,27 @@ pub(crate) fn check(comparison: &Comparison) -> Result<(), BackupError> {
     if reasons.is_empty() {
         return Ok(());
     }
+    let remedies = remedies.into_iter().map(str::to_owned).chain(exclusion(comparison)).collect();
     Err(KafkaCopyError::NotFinal { reasons, remedies }.into())
+}
+
+/// The remedy for topics that the provider itself keeps busy, such as `__amazon_msk_canary`. Nobody can stop that, and
+/// the brokers don't mark those topics as internal. Only the user knows whose they are, so none is left out unasked.
+fn exclusion(comparison: &Comparison) -> Option<String> {
+    let moved = comparison.topics.iter().filter(|(_, topic)| !topic.has_same_ends());
+    let moved = moved.map(|(name, _)| name.as_str()).filter(|name| *name != SCHEMAS);
+    let active = comparison.groups.iter().filter(|group| group.differs || group.n_members > 0);
+    let consumed = active.flat_map(|group| &group.topics).map(String::as_str);
+
+    // Most providers begin their names with an underscore.
+    let busy = moved.clone().chain(consumed);
+    let mut names = BTreeSet::from_iter(busy.filter(|it| it.starts_with('_') && *it != SCHEMAS));
+    if names.is_empty() {
+        names.extend(moved.take(1));
+    }
+    let flags = Vec::from_iter(names.iter().map(|name| format!("--exclude {name}"))).join(" ");
+    let topics = named("topic", &Vec::from_iter(names))?;
+    Some(format!("if only your provider uses {topics}, add {flags}"))
 }
 
 /// Names the topics that the copy has from earlier runs, and that this run has neither copied nor checked.

@@ -23,10 +23,19 @@ const RENEW_AFTER_US: u64 = 3_600_000_000;
 struct Offsets<'a> {
     /// The groups and their offsets, by topic and partition.
     by_partition: BTreeMap<(&'a str, u32), Vec<(&'a str, &'a CommittedOffset)>>,
-    /// Whether each group that Kafka has listed could be read.
+    /// Whether each group that Kafka has reported could be read.
     is_readable: BTreeMap<&'a str, bool>,
     is_list_complete: bool,
     now_us: u64,
+}
+
+/// The groups that have offsets in the selected topics of the copy.
+pub(super) fn copied_names(
+    catalog: &Catalog,
+    selects: impl Fn(&LogName) -> bool,
+) -> BTreeSet<String> {
+    let cursors = catalog.logs().filter(|log| selects(&log.name)).flat_map(|log| log.cursors());
+    cursors.filter(|cursor| cursor.is_group).map(|cursor| cursor.name.clone()).collect()
 }
 
 /// Gives logs the offsets that Kafka's groups have in them. Each log comes with the durable end of its copy.

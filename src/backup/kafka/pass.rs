@@ -108,7 +108,8 @@ impl<'a> KafkaPass<'a> {
 
     fn copy_topics(&mut self, is_first: bool, outcome: &mut Outcome) -> Result<(), BackupError> {
         let session = self.session;
-        let mut listing = self.source.list()?;
+        let before = session.own(session.backup.catalog())?;
+        let mut listing = self.source.list(&before)?;
         if listing.cluster_id != self.saved.cluster_id {
             let own_id = self.saved.cluster_id.clone();
             let backup = session.path.to_owned();

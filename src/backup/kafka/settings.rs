@@ -79,7 +79,11 @@ fn is_needed_default(name: &str, value: &str, source: SettingSource, is_compacte
         "max.compaction.lag.ms" => is_compacted && is_configured && value != NO_TIME_LIMIT,
         TimeRules::TYPE_SETTING => value == TimeRules::APPEND_TIME,
         TimeRules::AHEAD_SETTING => value != NO_TIME_LIMIT,
-        MAX_MESSAGE_BYTES => is_configured && value != KAFKAS_MAX_MESSAGE_BYTES,
+        // Redpanda reports the settings of its cluster as built-in defaults, so a high limit counts from any source.
+        MAX_MESSAGE_BYTES => {
+            (is_configured && value != KAFKAS_MAX_MESSAGE_BYTES)
+                || value.parse().is_ok_and(|limit: u64| limit > DEFAULT_MAX_RECORD_BYTES)
+        }
         "segment.bytes" | COMPRESSION => is_configured,
         _ => false,
     }

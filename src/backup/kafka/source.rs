@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::groups::copied_names;
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::observer::Observer;
@@ -11,7 +12,7 @@ use crate::backup::session::Options;
 use crate::client::kafka::{
     Cluster, Groups, KafkaClient, KafkaError, KafkaErrorKind, Setting, Topic,
 };
-use crate::log::{LogId, LogName};
+use crate::log::{Catalog, LogId, LogName};
 
 /// With `--follow`, how often settings and groups are read again. For a large cluster, that takes much longer than
 /// asking for the ends of all partitions.
@@ -105,8 +106,8 @@ impl<'a> SourceCluster<'a> {
     }
 
     /// Lists the topics. The groups are read here, before the ends of the partitions, so that no group's offset lies
-    /// beyond the copy.
-    pub(super) fn list(&mut self) -> Result<Listing, BackupError> {
+    /// beyond the copy. `copy` is the catalog of the copy so far.
+    pub(super) fn list(&mut self, copy: &Catalog) -> Result<Listing, BackupError> {
         let cluster = self.client.metadata()?;
         let is_refreshed = self.refreshed_at.is_none_or(|at| at.elapsed() >= self.refresh_interval);
         let cluster_id = cluster.id.clone().unwrap_or_default();
@@ -117,7 +118,7 @@ impl<'a> SourceCluster<'a> {
         }
         let selected = self.select(cluster)?;
         if is_refreshed {
-            self.read_groups()?;
+            self.read_groups(copy)?;
             self.settings.clear();
         }
         self.read_settings(selected.iter().map(|(_, topic)| topic))?;
@@ -133,9 +134,9 @@ impl<'a> SourceCluster<'a> {
     }
 
     /// Fails only for a signal, because trouble with the groups must not keep records from being copied.
-    fn read_groups(&mut self) -> Result<(), BackupError> {
+    fn read_groups(&mut self, copy: &Catalog) -> Result<(), BackupError> {
         let begun = Instant::now();
-        let read = self.client.groups();
+        let read = self.client.groups(&copied_names(copy, |log| self.options.selects(log)));
         self.refresh_interval = REFRESH_INTERVAL.max(begun.elapsed() * REFRESH_FACTOR);
         self.groups_error = read.as_ref().err().cloned();
         self.groups = match read {

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use super::groups::copied_names;
 use crate::client::kafka::{
     Group, KafkaClient, KafkaError, KafkaErrorKind, Offsets, PartitionId, Topic,
 };
@@ -36,6 +37,8 @@ pub(crate) struct ComparedPartition {
 pub(crate) struct ComparedGroup {
     pub(crate) name: String,
     pub(crate) n_members: usize,
+    /// The selected topics in which the group has offsets.
+    pub(super) topics: BTreeSet<String>,
     /// Both lags count only the partitions in which the group has an offset, as Kafka's tools do.
     pub(crate) source_lag: u64,
     pub(crate) copy_lag: u64,
@@ -55,7 +58,7 @@ impl Comparison {
         let mut cluster = client.metadata()?;
         let hidden = hidden_topics(client, &cluster.topics, selects, catalog)?;
         cluster.topics.extend(hidden);
-        let groups = client.groups()?;
+        let groups = client.groups(&copied_names(catalog, selects))?;
         let topics = cluster.topics.iter().filter(|topic| !topic.is_internal);
         let logs = topics.flat_map(|topic| logs_of(topic).map(move |log| (topic, log)));
         let (logs, left_out): (Vec<_>, Vec<_>) = logs.partition(|(_, log)| selects(log));
@@ -90,6 +93,7 @@ impl Comparison {
             let Some(partition) = partition else { continue };
             let cursor = catalog.get(&partition.log).ok().and_then(|log| log.cursor(&group.name));
             compared.add(partition, committed.offset, cursor.map(|cursor| cursor.offset));
+            compared.topics.insert(topic.clone());
             is_concerned = true;
         }
         is_concerned.then_some(compared)

@@ -72,7 +72,9 @@ impl Brokers {
                 result => return result,
             }
         }
-        let session = self.open(address).await?;
+        let logins = &self.config.logins;
+        let session = self.open(address).await.map_err(|error| logins.judge(error))?;
+        logins.note_success();
         self.ask_in(session, query).await
     }
 
@@ -105,7 +107,11 @@ impl Brokers {
                 // The token comes first, because a broker doesn't wait long for a login.
                 let token = command.token().await?;
                 let mut connection = connect().await?;
-                let lifetime = login::with_token(&mut connection, &token, extensions).await?;
+                let login = login::with_token(&mut connection, &token, extensions).await;
+                if login.as_ref().is_err_and(|error| !error.is_transient()) {
+                    command.forget().await;
+                }
+                let lifetime = login?;
                 let renew_at = renewal(lifetime).into_iter().chain(token.renew_at).min();
                 Ok(Session { connection, renew_at })
             }

@@ -1,5 +1,6 @@
 //! The client's calls. They block, retry transient errors, and end promptly when the caller asks them to stop.
 
+use std::collections::BTreeSet;
 use std::panic::resume_unwind;
 use std::pin::pin;
 use std::sync::Arc;
@@ -69,9 +70,10 @@ impl KafkaClient {
         self.call(|| topics::settings(&self.brokers, names), |each| errors(each))
     }
 
-    /// All groups that the user may see, with their members and committed offsets.
-    pub(crate) fn groups(&self) -> Result<Groups, KafkaError> {
-        self.call(|| groups::groups(&self.brokers), |_| Vec::new())
+    /// All groups that the user may see, with their members and committed offsets. The `known` groups are among
+    /// them if they have offsets, even if no broker lists them.
+    pub(crate) fn groups(&self, known: &BTreeSet<String>) -> Result<Groups, KafkaError> {
+        self.call(|| groups::groups(&self.brokers, known), |_| Vec::new())
     }
 
     /// All ACL rules, as the broker lists them.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::certificates;
 use super::error::{KafkaError, bad_config};
+use super::login::LoginHistory;
 use super::properties::{Jaas, Properties};
 use super::token_command::TokenCommand;
 use crate::client::address::is_loopback;
@@ -44,6 +45,8 @@ pub(crate) struct KafkaConfig {
     /// What must not reach another machine without TLS, such as "a password".
     pub(super) secret: Option<&'static str>,
     pub(super) sasl: Option<Arc<Sasl>>,
+    /// All clients with a clone of these settings share this.
+    pub(super) logins: Arc<LoginHistory>,
 }
 
 /// The host and port of a broker. An IPv6 address has no brackets.
@@ -92,6 +95,7 @@ impl KafkaConfig {
             server_name: None,
             secret: None,
             sasl: None,
+            logins: Arc::default(),
         };
         if let Some(path) = file {
             config.read(path, token_command)?;
@@ -169,11 +173,20 @@ impl KafkaConfig {
             let error = bad_config("security.protocol has an unknown value");
             return Err(error.hint("use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"));
         }
+        let extensions = jaas_extensions(properties);
+        if !extensions.is_empty() {
+            self.notes.push(match token_command {
+                Some(_) => "of sasl.jaas.config, only the extension_* settings are used".to_owned(),
+                None => "the extension_* settings of sasl.jaas.config are ignored, because only a login with \
+                         --kafka-token-command sends them"
+                    .to_owned(),
+            });
+        }
         if let Some(command) = token_command {
             if protocol != "SASL_SSL" {
                 return Err(token_needs_tls());
             }
-            self.sasl = Some(Arc::new(Sasl::Token(token_login(properties, command)?)));
+            self.sasl = Some(Arc::new(Sasl::Token(token_login(properties, command, extensions)?)));
         } else if protocol.starts_with("SASL") {
             self.sasl = Some(Arc::new(Sasl::Password(password_login(properties)?)));
         }
@@ -189,8 +202,21 @@ fn token_needs_tls() -> KafkaError {
         .hint("set security.protocol=SASL_SSL in the file of --kafka-config")
 }
 
+/// The extensions of a login as Java's clients get them, such as `extension_logicalCluster="lkc-1"`.
+fn jaas_extensions(properties: &Properties) -> Vec<String> {
+    let jaas = properties.get("sasl.jaas.config").and_then(Jaas::parse);
+    let options = jaas.into_iter().flat_map(|jaas| jaas.options);
+    options
+        .filter_map(|(name, value)| Some(format!("{}={value}", name.strip_prefix("extension_")?)))
+        .collect()
+}
+
 /// The settings with which Kafka's own clients get a token stay unused, so the same file serves both.
-fn token_login(properties: &mut Properties, command: &str) -> Result<TokenLogin, KafkaError> {
+fn token_login(
+    properties: &mut Properties,
+    command: &str,
+    of_jaas: Vec<String>,
+) -> Result<TokenLogin, KafkaError> {
     if mechanism_name(properties).is_some_and(|name| !OF_TOKENS.contains(&name.as_str())) {
         let error =
             bad_config("sasl.mechanism isn't one for tokens, but --kafka-token-command is given");
@@ -198,10 +224,31 @@ fn token_login(properties: &mut Properties, command: &str) -> Result<TokenLogin,
     }
     let list = properties.take("sasl.oauthbearer.extensions").unwrap_or_default();
     let pairs = list.split(',').map(str::trim).filter(|pair| !pair.is_empty());
-    let extensions = Vec::from_iter(pairs.map(str::to_owned));
+    let mut extensions = Vec::from_iter(pairs.map(str::to_owned));
     if extensions.iter().any(|pair| !pair.contains('=') || pair.contains(char::is_control)) {
         let error = bad_config("sasl.oauthbearer.extensions is malformed");
         return Err(error.hint("write it as NAME=VALUE,NAME=VALUE"));
+    }
+
+    if !of_jaas.is_empty() {
+        properties.take("sasl.jaas.config");
+    }
+    for pair in of_jaas {
+        if pair.contains(char::is_control) {
+            return Err(bad_config(
+                "an extension_* setting of sasl.jaas.config has a control character",
+            ));
+        }
+        let name = pair.split('=').next();
+        match extensions.iter().find(|given| given.split('=').next() == name) {
+            None => extensions.push(pair),
+            Some(given) if *given == pair => {}
+            Some(_) => {
+                let message =
+                    "sasl.oauthbearer.extensions and sasl.jaas.config give an extension two values";
+                return Err(bad_config(message).hint("remove one of them"));
+            }
+        }
     }
     Ok(TokenLogin { command: TokenCommand::new(command), extensions })
 }

@@ -2,8 +2,10 @@
 //!
 //! A group whose coordinator is down or moving is in no broker's list. So the coordinators have to be known, and to
 //! be the same before and after.
+//!
+//! Azure Event Hubs lists a group only while it has members. So a group that the caller knows is also asked for by name.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 
@@ -14,7 +16,7 @@ use super::layout::Layout;
 use super::types::{CommittedOffset, Group, Groups, PartitionId};
 use crate::wire::kafka::error_code::GROUP_ID_NOT_FOUND;
 use crate::wire::kafka::queries::groups::{
-    ConsumerGroupDescribe, DescribeGroups, ListGroups, ListedGroup, OffsetFetch,
+    ConsumerGroupDescribe, DescribeGroups, FindCoordinator, ListGroups, ListedGroup, OffsetFetch,
 };
 use crate::wire::kafka::queries::topics::{Metadata, PartitionMetadata};
 
@@ -22,7 +24,10 @@ const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 const PERMISSION: &str = "Describe on the group";
 
-pub(super) async fn groups(brokers: &Brokers) -> Result<Groups, KafkaError> {
+pub(super) async fn groups(
+    brokers: &Brokers,
+    known: &BTreeSet<String>,
+) -> Result<Groups, KafkaError> {
     let topics = [OFFSETS_TOPIC.to_owned()];
     let query = Metadata { topics: Some(&topics), with_permissions: true };
     let layout = brokers.describe(&query).await?;
@@ -31,14 +36,49 @@ pub(super) async fn groups(brokers: &Brokers) -> Result<Groups, KafkaError> {
     if coordinators(&brokers.describe(&query).await?)? != before {
         return Err(unavailable("the coordinators of the groups are moving"));
     }
-    let by_name = lists.into_iter().flatten().map(|group| (group.name.clone(), group));
+
+    let listed = lists.into_iter().flatten().map(|group| (group.name.clone(), group));
+    let mut by_name = BTreeMap::from_iter(listed);
+    for name in known {
+        if !by_name.contains_key(name)
+            && let Some(group) = unlisted(brokers, name).await?
+        {
+            by_name.insert(name.clone(), group);
+        }
+    }
+
     let maybe_hidden = (layout.may_describe == Some(false)).then(|| {
         let message =
             "Kafka lists only the groups that this user may describe, and there may be others";
         let hint = "allow Describe on the cluster for this user, with kafka-acls.sh";
         KafkaErrorKind::Denied.because(message).hint(hint)
     });
-    Ok(Groups { groups: BTreeMap::from_iter(by_name).into_values().collect(), maybe_hidden })
+    Ok(Groups { groups: by_name.into_values().collect(), maybe_hidden })
+}
+
+/// Asks for a group that no broker lists. Returns `None` if it has no offsets, or if the user may not see it.
+async fn unlisted(brokers: &Brokers, name: &str) -> Result<Option<Group>, KafkaError> {
+    let group = Group { name: name.to_owned(), ..Group::default() };
+    match offsets_by_name(brokers, name).await {
+        Ok(offsets) if offsets.is_empty() => Ok(None),
+        Ok(offsets) => Ok(Some(Group { offsets, ..group })),
+        Err(error) if error.kind == KafkaErrorKind::Denied => Ok(None),
+        Err(error) if error.is_transient() => Err(error),
+        Err(error) => Ok(Some(Group { error: Some(error), ..group })),
+    }
+}
+
+async fn offsets_by_name(
+    brokers: &Brokers,
+    group: &str,
+) -> Result<Vec<CommittedOffset>, KafkaError> {
+    let (_, found) = brokers.ask_any(&FindCoordinator { group }).await?;
+    if found.error == GROUP_ID_NOT_FOUND.number {
+        return Ok(Vec::new());
+    }
+    check_code(found.error, PERMISSION)?;
+    let port = u16::try_from(found.port).map_err(|_| unavailable("a group has no coordinator"))?;
+    offsets(brokers, &Address { host: found.host, port }, group).await
 }
 
 /// The brokers that coordinate groups.

@@ -58,6 +58,11 @@ impl Properties {
         Ok(Properties(properties))
     }
 
+    /// Returns the value of a key, which still counts as unused.
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
+        self.0.get(key).map(|(_, value)| value.as_str())
+    }
+
     /// Removes a key, and returns its value, which may be empty.
     pub(crate) fn take_any(&mut self, key: &str) -> Option<String> {
         self.0.remove(key).map(|(_, value)| value)

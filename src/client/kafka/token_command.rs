@@ -61,6 +61,11 @@ impl TokenCommand {
         Ok(token)
     }
 
+    /// Makes the next login run the command again. A token that was rejected may have been revoked before its end.
+    pub(super) async fn forget(&self) {
+        *self.last.lock().await = None;
+    }
+
     async fn run(&self) -> Result<Token, KafkaError> {
         let (output, status) = timeout(TIMEOUT, output_of(&self.line))
             .await

@@ -138,6 +138,65 @@ fn a_copy_is_not_final_if_the_source_changes_during_the_run() {
     }
 }
 
+#[test]
+fn a_group_that_the_source_stops_listing_is_asked_for_by_name() {
+    const GROUP_AUTHORIZATION_FAILED: i16 = 30;
+    const UNKNOWN_SERVER_ERROR: i16 = -1;
+    // While this is set, no group is listed, and OffsetFetch gets this error code unless it is 0.
+    let hiding = Arc::new(Mutex::new(None::<i16>));
+    let state = Arc::clone(&hiding);
+    let moving = with_group(Move::behind_proxy(move |request| {
+        let code = (*state.lock().expect("a lock"))?;
+        match request.api {
+            api::LIST_GROUPS => Some(Fields::default().raw(&[0]).i32(0).i16(0).raw(&[1, 0])),
+            api::OFFSET_FETCH if code != 0 => Some(Fields::default().i32(0).i32(0).i16(code)),
+            _ => None,
+        }
+    }));
+    let hide = |code| *hiding.lock().expect("a lock") = Some(code);
+    let cursors = || moving.in_copy("cursors list --log orders --output json");
+    moving.commit("gone", "orders", 1);
+    moving.backup("").success();
+
+    hide(0);
+    moving.commit("mailer", "orders", 7);
+    moving.kafka().delete_group("gone").expect("deleted");
+    assert_says(
+        &moving.backup("--final").success(),
+        "mailer        0             3            3  same",
+    );
+    assert!(cursors().contains("\"offset\":7") && !cursors().contains("gone"), "{}", cursors());
+
+    hide(UNKNOWN_SERVER_ERROR);
+    moving.backup_fails("", 1, "groups_unreadable");
+    assert_says(&cursors(), "\"offset\":7");
+
+    hide(GROUP_AUTHORIZATION_FAILED);
+    assert_says(&moving.backup("").stderr, "group mailer: offsets that Kafka has deleted");
+}
+
+#[test]
+fn the_hint_names_the_flag_that_leaves_out_a_topic_of_the_provider() {
+    let provider = Arc::new(Mutex::new(None::<Connection>));
+    let shared = Arc::clone(&provider);
+    let moving = with_group(Move::behind_proxy(move |request| {
+        if request.api == api::FETCH
+            && let Some(kafka) = shared.lock().expect("a lock").as_mut()
+        {
+            for topic in ["__canary", "_schemas"] {
+                produce(kafka, topic, &[Record::of(b"probe")]);
+            }
+        }
+        None
+    }));
+    moving.create("__canary", &[]);
+    *provider.lock().expect("a lock") = Some(moving.create("_schemas", &[]));
+
+    let error = moving.backup_fails("--final", 5, "not_final");
+    assert_says(error["hint"].as_str().expect("a hint"), "topic __canary, add --exclude __canary;");
+    moving.backup("--final --exclude __canary --exclude _schemas").success();
+}
+
 /// A source that denies ListGroups while the returned flag is set.
 fn denying_groups() -> (Move, Arc<AtomicBool>) {
     const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;

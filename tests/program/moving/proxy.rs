@@ -43,6 +43,12 @@ impl Move {
         });
         Move::of(source)
     }
+
+    /// The address of the proxy.
+    pub(super) fn advertised(&self) -> &str {
+        let mut flags = self.source.flags[0].iter().skip_while(|it| *it != "--advertise-kafka");
+        flags.nth(1).expect("a source behind a proxy")
+    }
 }
 
 fn relay(mut client: TcpStream, server: &str, intercept: &Intercept) -> io::Result<()> {

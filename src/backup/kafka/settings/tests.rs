@@ -103,6 +103,14 @@ fn the_defaults_that_a_broker_was_given_apply() {
 }
 
 #[test]
+fn a_high_limit_for_records_is_copied_although_it_is_reported_as_built_in() {
+    let (log, notes) = plain(&[(MAX_MESSAGE_BYTES, "20971520", BuiltIn)]);
+    assert_eq!(log.settings.max_record_bytes, Some(20 << 20));
+    assert!(notes.contains("raise that flag"), "{notes}");
+    assert_eq!(plain(&[(MAX_MESSAGE_BYTES, "1048576", BuiltIn)]).0.settings.max_record_bytes, None);
+}
+
+#[test]
 fn a_size_limit_is_raised_only_if_the_copy_needs_more() {
     let limit = |given: &str, needed_bytes| {
         let facts = CopyFacts { codec: None, needed_bytes };

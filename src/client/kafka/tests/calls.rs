@@ -161,7 +161,8 @@ fn a_stop_ends_the_retries() {
 #[test]
 fn a_request_that_the_broker_lacks_is_an_error_and_no_empty_list() {
     let cluster = Cluster::start();
-    let error = cluster.client(PATIENT).groups().expect_err("the broker has no ListGroups");
+    let error =
+        cluster.client(PATIENT).groups(&[].into()).expect_err("the broker has no ListGroups");
     assert!(error.message.ends_with("offers no known version of ListGroups"), "{error}");
 }
 

@@ -150,7 +150,14 @@ fn a_token_is_only_sent_over_tls() {
         assert_eq!(login.extensions, ["a=1", "b=2"]);
         assert!(config.tls.is_some() && !format!("{config:?}").contains("sesame"));
     }
+    let of_java = "sasl.jaas.config=OAuthBearerLoginModule required clientSecret='sesame' \
+                   extension_logicalCluster='lkc-1' extension_a='1';\nsasl.oauthbearer.extensions=a=1";
+    let config = load(of_java).expect("a file of Confluent's");
+    let Some(Sasl::Token(login)) = config.sasl.as_deref() else { panic!("{config:?}") };
+    assert_eq!(login.extensions, ["a=1", "logicalCluster=lkc-1"]);
+    assert!(!format!("{config:?}").contains("sesame"));
     for (line, said) in [
+        (&*of_java.replace("=a=1", "=a=2"), "two values"),
         ("security.protocol=SASL_PLAINTEXT", "needs TLS"),
         ("security.protocol=PLAINTEXT", "needs TLS"),
         ("sasl.mechanism=PLAIN", "isn't one for tokens"),

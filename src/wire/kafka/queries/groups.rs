@@ -48,6 +48,41 @@ impl Query for ListGroups {
     }
 }
 
+/// Asks which broker coordinates a group.
+pub(crate) struct FindCoordinator<'a> {
+    pub(crate) group: &'a str,
+}
+
+#[derive(Debug)]
+pub(crate) struct Coordinator {
+    pub(crate) error: i16,
+    pub(crate) host: String,
+    pub(crate) port: i32,
+}
+
+impl Query for FindCoordinator<'_> {
+    type Response = Coordinator;
+
+    const KEY: i16 = ApiKey::FindCoordinator.number();
+    const NAME: &'static str = ApiKey::FindCoordinator.name();
+
+    fn versions(&self) -> RangeInclusive<i16> {
+        1..=2
+    }
+
+    fn encode(&self, out: &mut Writer) {
+        const OF_GROUP: i8 = 0;
+        out.string(self.group).i8(OF_GROUP);
+    }
+
+    fn decode(r: &mut Reader) -> Decoded<Coordinator> {
+        let _throttle_ms = r.i32()?;
+        let error = r.i16()?;
+        let _message_and_node = (r.string()?, r.i32()?);
+        Ok(Coordinator { error, host: r.string()?, port: r.i32()? })
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct DescribedGroup {
     pub(crate) error: i16,
