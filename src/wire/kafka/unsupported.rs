@@ -52,10 +52,15 @@ pub(super) fn reject(header: &Header, r: &mut Reader) -> Decoded<Writer> {
     let &(_, name, _, first_flexible, respond) = api.ok_or(Malformed("this API isn't offered"))?;
     let is_flexible = header.version >= first_flexible;
     r.begin_body(is_flexible)?;
+    let advice = if name.starts_with("Share") {
+        ", since it has no share groups: use a consumer group"
+    } else {
+        ""
+    };
     let mut rejection = Rejection {
         out: Writer::response(header.correlation_id, header.version, is_flexible),
         name,
-        result: Err(UNSUPPORTED_VERSION.because(format!("proglog doesn't offer {name}"))),
+        result: Err(UNSUPPORTED_VERSION.because(format!("proglog doesn't offer {name}{advice}"))),
     };
     respond(r, &mut rejection)?;
     Ok(rejection.out)

@@ -10,7 +10,7 @@ use kafka_protocol::protocol::{Decodable, Encodable};
 use crate::broker::conformance::offered;
 use crate::broker::support::{Broker, Guarded, TOPIC, until};
 use crate::broker::wire::{Wire, message, only, text};
-use crate::kafka::{Batch, Record, code};
+use crate::kafka::{Batch, Fields, Record, code};
 
 /// The name of a topic, a group or a user.
 const NAME: &str = "orders";
@@ -196,5 +196,22 @@ fn only_librdkafka_is_invited_to_fail_while_the_consumer_protocol_is_off() {
         .expect("a response");
     until("the reason is logged", || {
         broker.0.said(0).contains("set group.protocol=classic").then_some(())
+    });
+}
+
+#[test]
+fn a_share_consumer_of_librdkafka_is_invited_to_fail_and_is_logged() {
+    const SHARE_GROUP_HEARTBEAT: i16 = 76;
+    let broker = Broker::start_with(&[]);
+    for (name, is_listed) in [("librdkafka", true), ("kgo", false)] {
+        let request = ApiVersionsRequest::default().with_client_software_name(text(name));
+        let apis = Wire::new(broker.connect(), 3).call(&request).api_keys;
+        let has_api = apis.iter().any(|api| api.api_key == SHARE_GROUP_HEARTBEAT);
+        assert_eq!(has_api, is_listed, "{name}");
+    }
+    // The server reads only the header, which ends with an empty list of tagged fields.
+    broker.connect().call(SHARE_GROUP_HEARTBEAT, 1, &Fields::default().i8(0));
+    until("the reason is logged", || {
+        broker.0.said(0).contains("use a consumer group").then_some(())
     });
 }

@@ -7,6 +7,9 @@ use crate::wire::kafka::error_code::{NONE, UNSUPPORTED_VERSION};
 use crate::wire::kafka::request::Software;
 use crate::wire::kafka::writer::Writer;
 
+/// The key of an API that is always rejected.
+const SHARE_GROUP_HEARTBEAT: i16 = 76;
+
 /// Responds to an ApiVersions request of this `version`. The response lists the API versions that nodes with the
 /// cluster protocol `protocol` serve.
 pub(in crate::server::kafka) fn versions(
@@ -29,6 +32,10 @@ pub(in crate::server::kafka) fn versions(
     let heartbeat = ApiKey::ConsumerGroupHeartbeat;
     if heartbeat.versions_in(protocol).is_none() && software.is_librdkafka() {
         offered.push((heartbeat.number(), heartbeat.versions()));
+    }
+    // librdkafka's share consumer waits silently, too, and none of its other requests tells what it is.
+    if software.is_librdkafka() {
+        offered.push((SHARE_GROUP_HEARTBEAT, 1..=1));
     }
     out.array(offered, |out, (key, versions)| {
         out.i16(key).i16(*versions.start()).i16(*versions.end())
