@@ -266,6 +266,12 @@ fn describe(error: &Error, secrets: &[String]) -> String {
     let hide =
         |text: &str| secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, "…"));
     match (code_in(&cause), cause.split_once("status code: ")) {
+        // S3's errors have the root element `Error`. This one is from STS, which was asked for the keys of a role.
+        (Some(code), _) if cause.contains("<ErrorResponse") => format!(
+            "Amazon's STS gives no keys for the role, and responds with {}: check AWS_ROLE_ARN, that role's trust \
+             policy, and the token in AWS_WEB_IDENTITY_TOKEN_FILE",
+            hide(code)
+        ),
         (Some("NoSuchBucket"), _) => {
             "the server has no bucket of this name: check the URL, or create the bucket".to_owned()
         }
@@ -328,5 +334,19 @@ impl BucketStore for S3 {
 impl fmt::Debug for S3 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("S3")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_denial_by_sts_is_not_blamed_on_the_buckets_policy() {
+        let response = "Server returned non-2xx status code: 403 Forbidden: \
+            <ErrorResponse xmlns=\"https://sts.amazonaws.com/doc/2011-06-15/\">\
+            <Error><Type>Sender</Type><Code>AccessDenied</Code></Error></ErrorResponse>";
+        let reason = describe(&Error::Generic { store: "S3", source: response.into() }, &[]);
+        assert!(reason.contains("trust policy") && !reason.contains("bucket"), "{reason}");
     }
 }

@@ -175,7 +175,7 @@ fn print_object(out: &mut impl Write, title: &str, object: &Map<String, Value>) 
             }
             _ => String::new(),
         };
-        writeln!(out, "  {:8}{}{time}", printable(name), printable(&value.to_string()))?;
+        writeln!(out, "  {:7} {}{time}", printable(name), printable(&value.to_string()))?;
     }
     Ok(())
 }
@@ -188,7 +188,9 @@ mod tests {
         let object = |value: Value| value.as_object().expect("an object").clone();
         Unverified {
             header: object(json!({"alg": "none"})),
-            claims: object(json!({"sub": "a\u{1b}[2J\u{9b}1m", "exp": 0, "\u{7}": 1})),
+            claims: object(
+                json!({"sub": "a\u{1b}[2J\u{9b}1m", "exp": 0, "\u{7}": 1, "client_id": "svc"}),
+            ),
         }
     }
 
@@ -212,6 +214,11 @@ mod tests {
             (&json!(false), &json!("the token has expired"))
         );
         assert_eq!(document(&said(), Some(Ok(())))["verified"], true);
+    }
+
+    #[test]
+    fn a_long_name_is_apart_from_its_value() {
+        assert!(text(None).contains("  client_id \"svc\"\n"));
     }
 
     #[test]
