@@ -14,6 +14,7 @@ use tower::service_fn;
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::token::CallHeaders;
+use super::wrong_port::{EXPECTS_TLS, expects_tls};
 use super::{ClientConfig, innermost};
 use crate::net;
 use crate::security::tls;
@@ -106,7 +107,7 @@ impl Dialer {
             Ok(Ok(response)) => Some(response.into_inner()),
             Ok(Err(status)) => match AttemptFailure::of(&status) {
                 AttemptFailure::Unsent(reason) | AttemptFailure::ConnectionLost(reason) => {
-                    return Err(reason);
+                    return Err(self.explain_break(address, reason).await);
                 }
                 // The next call will tell what is wrong.
                 _ if server.is_listed => None,
@@ -138,7 +139,21 @@ impl Dialer {
             .http2_keep_alive_interval(keep_alive_interval)
             .keep_alive_timeout(keep_alive_timeout);
         let calls = endpoint.connect_with_connector(once).await;
-        Ok(Channel::new(calls.map_err(|error| innermost(&error))?, coalescer))
+        match calls.map_err(|error| innermost(&error)) {
+            Ok(calls) => Ok(Channel::new(calls, coalescer)),
+            Err(reason) => Err(self.explain_break(address, reason).await),
+        }
+    }
+
+    /// Says why a new connection has broken. A port with TLS just closes a plain one, so the reason doesn't show that.
+    async fn explain_break(&self, address: SocketAddr, reason: String) -> String {
+        if self.0.tls.is_none()
+            && let Ok(authority) = address.to_string().parse()
+            && expects_tls(&authority).await
+        {
+            return format!("it {EXPECTS_TLS}");
+        }
+        reason
     }
 
     fn connection(&self, channel: Channel, server: Uri, id: u64) -> Connection {

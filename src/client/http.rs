@@ -19,6 +19,7 @@ use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 
 use super::error::innermost;
+use super::wrong_port::{EXPECTS_TLS, expects_tls};
 use crate::net::{self, DialError, Transport};
 use crate::security::tls::{self, Alpn, ClientTls, ClientTlsOptions, ConnectError};
 
@@ -51,7 +52,12 @@ impl HttpServer {
         let request = request.header(HOST, self.authority.as_str()).body(Empty::<Bytes>::new());
         let request =
             request.map_err(|error| HttpError { cause: error.to_string(), is_transient: false })?;
-        requests.send_request(request).await.map_err(broken)
+        let response = requests.send_request(request).await.map_err(broken);
+        if response.is_err() && self.tls.is_none() && expects_tls(&self.authority).await {
+            let cause = format!("it {EXPECTS_TLS}, since its URL doesn't begin with https://");
+            return Err(HttpError { cause, is_transient: false });
+        }
+        response
     }
 
     async fn connect(&self) -> Result<Box<dyn Transport>, HttpError> {

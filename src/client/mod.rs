@@ -81,7 +81,7 @@ pub use token::{BadToken, Token};
 pub use topic_producer::{
     FailedPartition, PartitionAppended, TopicAppendError, TopicProducer, TopicProducerConfig,
 };
-pub(crate) use wrong_port::expects_tls;
+pub(crate) use wrong_port::{EXPECTS_TLS, expects_tls};
 
 pub use crate::records::TopicRecord;
 pub use crate::records::filter::{BadPattern, RecordFilter};

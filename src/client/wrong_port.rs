@@ -16,6 +16,9 @@ use crate::security::tls::{self, Alpn, ClientTls};
 /// How long the report of an error may wait for this diagnosis.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
+/// What is wrong with an address for which [`expects_tls`] holds, as the rest of a sentence about that address.
+pub(crate) const EXPECTS_TLS: &str = "expects TLS, but this client speaks plain text";
+
 const CORRELATION_ID: [u8; 4] = *b"plog";
 
 /// The length, the key and the version of ApiVersions 0, which every broker serves without a login.
@@ -44,18 +47,6 @@ pub(crate) async fn expects_tls(address: &Authority) -> bool {
 }
 
 impl Client {
-    /// The first of the listed addresses that expects TLS, if this client has none.
-    pub(crate) async fn find_tls_port(&self) -> Option<Authority> {
-        if self.shared.config.tls.is_some() {
-            return None;
-        }
-        let probes = self.address().split(',').map(|address| async move {
-            let address: Authority = address.trim().parse().ok()?;
-            expects_tls(&address).await.then_some(address)
-        });
-        join_all(probes).await.into_iter().flatten().next()
-    }
-
     /// The first of the listed addresses that responds to Kafka's protocol or to HTTP/1.
     pub(crate) async fn find_wrong_port(&self) -> Option<WrongPort> {
         let probes = self.address().split(',').map(|address| async move {

@@ -270,7 +270,9 @@ impl ServerArgs {
             times,
         );
         connected.map_err(|mut failure| {
-            if failure.code == "unavailable" && self.retry_for.is_none() {
+            let may_be_starting = failure.code == "unavailable"
+                && !failure.message.contains(crate::client::EXPECTS_TLS);
+            if may_be_starting && self.retry_for.is_none() {
                 let hint = failure.hint.get_or_insert_default();
                 hint.push_str("; --retry-for 1m waits for a server that is being started");
             }

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use super::exit::Exit;
 use super::failure::Failure;
 use super::log_failure::{exit_by_code, hint_by_code};
-use crate::client::{ClientError, Refusal};
+use crate::client::{ClientError, EXPECTS_TLS, Refusal};
 use crate::security::CredentialKind;
 
 /// A server's hint, for the command line. A caller without credentials needs flags, where the server names headers.
@@ -22,7 +22,7 @@ const NAME_THE_CA: &str = "name the CA of the server's certificate with --tls-ca
 
 /// Explains a failure to reach an address that has turned out to expect TLS.
 pub(crate) fn for_lack_of_tls(failure: Failure, address: &impl Display) -> Failure {
-    let message = format!("{address} expects TLS, but this client speaks plain text");
+    let message = format!("{address} {EXPECTS_TLS}");
     Failure { message, ..failure }.hint(NAME_THE_CA)
 }
 
@@ -46,6 +46,11 @@ impl From<&ClientError> for Failure {
         match error {
             ClientError::OutcomeUnknown { n_records, .. } => {
                 failure.field("records", *n_records as u64)
+            }
+            ClientError::Unavailable { address, reason } if reason.contains(EXPECTS_TLS) => {
+                // With several addresses, the reason says which of them is meant.
+                let is_one = !address.contains(',') && reason.contains(address.as_str());
+                if is_one { for_lack_of_tls(failure, address) } else { failure.hint(NAME_THE_CA) }
             }
             _ => failure,
         }

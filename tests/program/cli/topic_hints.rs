@@ -156,8 +156,21 @@ fn a_client_that_speaks_plain_text_to_a_port_with_tls_says_so() {
         let rejected = place.run_bare(&format!("{words} {address}"));
         assert_fails(rejected, 1, &format!("{address} expects TLS"));
     }
-    let bench = place.run_bare(&format!("bench append --server {}", server.grpc));
-    assert_fails(bench, 1, "`bench` can only measure a server without TLS");
+    for target in [format!("--server {}", server.grpc), format!("--http {}", server.http)] {
+        let bench = place.run_bare(&format!("bench append {target}"));
+        assert_fails(bench, 1, "`bench` can only measure a server without TLS");
+    }
+
+    let of_variable = |words: &str| {
+        let mut command = place.bare_command(words.split(' '));
+        command.env("PROGLOG_SERVER", server.grpc.to_string());
+        RunOutput::of(command.output().expect("it runs"))
+    };
+    for words in ["cluster status --retry-for 0s", "topics list --retry-for 0s", "top"] {
+        assert_fails(of_variable(words), 1, "--tls-ca");
+    }
+    let keys = format!("token inspect --key http://{}/keys", server.http);
+    assert_fails(place.run_bare(&keys), 2, "expects TLS");
 }
 
 /// A token isn't sent to another machine without TLS, so the error shows the address although nothing is called.

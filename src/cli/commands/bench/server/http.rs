@@ -9,9 +9,10 @@ use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 
+use crate::cli::reporting::client_failure::for_lack_of_tls;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::client::{ClientConfig, authority};
+use crate::client::{ClientConfig, authority, expects_tls};
 use crate::net;
 
 /// A client that posts the same record again and again.
@@ -29,12 +30,15 @@ impl Poster {
         let host = server.host();
         let port = server.port_u16().unwrap_or_default();
         let attempt = |at| net::within(config.connect_timeout, open(at, address));
-        let requests = net::connect(host, port, attempt).await.map_err(|failed| {
-            let message = format!("can't reach {}", failed.describe(host, port));
-            Failure::new(Exit::Failed, "unavailable", message)
-                .hint("check that the server runs and listens there for HTTP")
-        })?;
-        Ok(Poster { requests, address: address.to_owned(), value })
+        let message = match net::connect(host, port, attempt).await {
+            Ok(requests) => return Ok(Poster { requests, address: address.to_owned(), value }),
+            Err(failed) => format!("can't reach {}", failed.describe(host, port)),
+        };
+        let failure = Failure::new(Exit::Failed, "unavailable", message);
+        if expects_tls(&server).await {
+            return Err(for_lack_of_tls(failure, &server));
+        }
+        Err(failure.hint("check that the server runs and listens there for HTTP"))
     }
 
     /// Appends the record, and reads the whole response.
