@@ -1,4 +1,7 @@
-"""The commands of docs/moving.md, as printed, with a server in the place of Kafka."""
+"""The commands of docs/moving.md and docs/mirrormaker.md, as printed, with a server in the place of Kafka.
+
+`tests/harness/session` compares the output of the usual case.
+"""
 
 import re
 import signal
@@ -8,17 +11,18 @@ import confluent_kafka as ck
 from broker import ROOT, admin_client, consume, consumer, produce, result, server, take
 from confluent_kafka.admin import NewTopic
 from nodes import Nodes, wait_until
+from passwords import add_user
 from programs import KAFKA, background, is_ready, run
 
 HTTP, GRPC, NEW = (Nodes(Path()).address("b", protocol) for protocol in ("http", "grpc", "kafka"))
 N_RECORDS = 10
 
 
-def commands(heading: str) -> list[str]:
+def commands(heading: str, page: str = "moving.md") -> list[str]:
     """The commands of a section, with the addresses of this check."""
-    section = (ROOT / "docs/moving.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    section = (ROOT / "docs" / page).read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
     section = section.replace("\\\n", "").replace("kafka-1:9092", KAFKA).replace("127.0.0.1:9093", NEW)
-    found = re.findall(r"^ {4,}(proglog .*)", section, re.M)
+    found = re.findall(r"^ {4,}(?:\$ )?(proglog .*?)(?: &)?$", section, re.M)
     return [f"env PROGLOG_HTTP_ADDR={HTTP} PROGLOG_GRPC_ADDR={GRPC} {command}" for command in found]
 
 
@@ -37,17 +41,18 @@ def fill() -> None:
 
 
 def check_manual_of_a_trial_move() -> None:
-    first = re.findall(r"^    (proglog .*)", (ROOT / "docs/moving.md").read_text(), re.M)[0]
+    first = commands("Cut over")[0]
     *offline, serve = commands("Try it first")
     with server():
         fill()
-        assert "orders: 10 records copied" in run(first.replace("kafka-1:9092", KAFKA))
+        assert "orders: 10 records copied" in run(first)
     assert "refund 7\n" in [run(command) for command in offline]
     expect_unread_records(serve, range(4, N_RECORDS))
 
 
 def check_manual_of_a_cut_over() -> None:
-    follow, final, serve, init = commands("Cut over")
+    follow, final, serve = commands("Cut over")[1:4]
+    (init,) = commands("Move to a cluster")
     with server():
         fill()
         with background(f"{follow} >followed") as process:
@@ -59,6 +64,27 @@ def check_manual_of_a_cut_over() -> None:
         run(final)
     expect_unread_records(serve, range(6, N_RECORDS + 1))
     run(init)
+
+
+def check_manual_of_a_move_of_users_and_rules() -> None:
+    serve, export, import_rules, add_alice = (commands("Cut over")[index] for index in (3, 4, 5, 6))
+    login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\n"
+    login += "sasl.username={0}\nsasl.password={0}-secret\n"
+    files = {"kafka.properties": login.format("root"), "root.properties": login.format("root")}
+    files |= {"alice.conf": login.format("alice"), "alice.password": "alice-secret", "policy": "p, root, *, admin\n"}
+    for name, text in files.items():
+        Path(name).write_text(text)
+        Path(name).chmod(0o600)
+    add_user("root", "root-secret")
+    flags = "--users-file users --acl-policy-file policy --stored-access --insecure"
+
+    with server(flags), background(f"{serve} {flags} >served 2>&1"):
+        run(f"proglog acl add alice --producer --topic orders --kafka {KAFKA} --kafka-config kafka.properties")
+        wait_until("the new server runs", lambda: is_ready(HTTP))
+        for command in export, import_rules, add_alice:
+            run(command)
+        run(f"kcat -b {NEW} -F alice.conf -P -t orders", "tea\n")
+        run(f"! kcat -b {NEW} -F alice.conf -C -t orders -e")
 
 
 def check_manual_of_a_move_of_one_topic() -> None:
@@ -73,7 +99,7 @@ def check_manual_of_a_move_of_one_topic() -> None:
 
 def check_manual_of_a_trimmed_repartition_topic() -> None:
     topic = "counts-words-repartition"
-    (accept_loss,), final = commands("Kafka Streams"), commands("Cut over")[1]
+    (accept_loss,), final = commands("Kafka Streams"), commands("Cut over")[2]
     with server():
         admin = admin_client()
         result(admin.create_topics([NewTopic(topic, 1, config={"segment.bytes": "1024"})]))
@@ -86,7 +112,7 @@ def check_manual_of_a_trimmed_repartition_topic() -> None:
 
 
 def check_manual_of_a_server_for_mirror_maker() -> None:
-    (serve,) = commands("Without a stop: MirrorMaker")
+    (serve,) = commands("Mirror Kafka into a server", "mirrormaker.md")
     with background(f"{serve} >served 2>&1"):
         wait_until("it serves", lambda: is_ready(HTTP))
         assert "Unknown topic" in run(f"kcat -L -b {NEW} -t orders -m 60 -X allow.auto.create.topics=true")
