@@ -232,6 +232,7 @@ impl BackupError {
     /// The class of the error, and the code by which programs know it.
     pub(crate) fn class_and_code(&self) -> (ErrorClass, &str) {
         match self {
+            // Command error `interrupted`: A signal has stopped the command. The message says how far it had come.
             BackupError::Stopped => (ErrorClass::Interrupted, "interrupted"),
             BackupError::Source(error) => (error.class, &error.code),
             BackupError::Destination { error, .. } => (ErrorClass::of(error), error.code()),
@@ -240,21 +241,33 @@ impl BackupError {
             BackupError::NothingPermitted | BackupError::Unlisted { .. } => {
                 (ErrorClass::Failed, "permission_denied")
             }
+            // Command error `usage`: The command line or a variable is wrong. Nothing was done.
             BackupError::AllExcluded => (ErrorClass::Usage, "usage"),
+            // Command error `backup_mismatch`: The backup and the source or the live topic have different histories, so
+            // nothing was mixed. The hint names the way on.
             BackupError::BackupOfKafka { .. }
             | BackupError::DirectoryOfServer { .. }
             | BackupError::OtherServersAccess { .. }
             | BackupError::Mismatch { .. }
             | BackupError::NothingInCommon { .. } => (ErrorClass::Precondition, "backup_mismatch"),
+            // Command error `backup_gap`: The source has removed records or delete markers that the backup lacks. Begin
+            // a new backup, or add `--accept-loss`.
             BackupError::Gap { .. }
             | BackupError::MissedDeletes { .. }
             | BackupError::LostEnd { .. } => (ErrorClass::NotInLog, "backup_gap"),
+            // Command error `incomplete_copy`: A backup, a restore or a promotion is unfinished or lacks records, or
+            // the source removes records as fast as they are copied. Follow the hint, which is usually to run the
+            // command again.
             BackupError::Overtaken { .. }
             | BackupError::Outpaced { .. }
             | BackupError::PassedCursor { .. }
             | BackupError::MissingKeys { .. }
             | BackupError::LeftUnfinished { .. } => (ErrorClass::Damaged, "incomplete_copy"),
+            // Command error `backup_lacks_records`: The backup has lost records, or begins later than its source. Keep
+            // it, and begin a new one. A restore from it needs `--accept-loss`.
             BackupError::LacksRecords { .. } => (ErrorClass::Damaged, "backup_lacks_records"),
+            // Command error `source_lacks_records`: The source has lost its first records, so the new backup lacks
+            // them. Keep your older backups, and follow the hint.
             BackupError::SourceLacksRecords { .. } => (ErrorClass::Damaged, "source_lacks_records"),
             BackupError::NoCatalog { .. } => (ErrorClass::Precondition, "upgrade_needed"),
             BackupError::MissingFiles { .. } => (ErrorClass::Damaged, "corrupt"),

@@ -127,12 +127,24 @@ impl ClientError {
     pub fn code(&self) -> &str {
         match self {
             ClientError::Refused(refusal) => &refusal.code,
+            // Command error `unavailable`: The server can't be reached. Check its address, and whether it needs TLS or
+            // a client certificate.
             ClientError::Unavailable { .. } => "unavailable",
+            // Command error `deadline`: The server hasn't responded in time. Check its load, or allow more time.
             ClientError::Deadline { .. } => "deadline",
+            // Command error `outcome_unknown`: The connection was lost after the request was sent, so it may have
+            // succeeded. Look at the log before you repeat it.
             ClientError::OutcomeUnknown { .. } => "outcome_unknown",
+            // Command error `not_sent`: These records weren't sent, because an earlier append has failed. Append them
+            // again.
             ClientError::NotSent { .. } => "not_sent",
+            // Command error `protocol`: The server's response can't be understood. Check that the address is that of
+            // the right interface.
             ClientError::Protocol { .. } => "protocol",
+            // Command error `insecure_token`: A password or a token would be sent to another machine without TLS. Add
+            // `--tls-ca`.
             ClientError::InsecureToken { .. } => "insecure_token",
+            // Command error `bad_address`: A server's address isn't of the form `HOST:PORT`.
             ClientError::BadAddress { .. } => "bad_address",
         }
     }

@@ -131,7 +131,7 @@ pub(super) const fn status_row(error: &ServiceError) -> StatusRow {
             row(StatusCode::SERVICE_UNAVAILABLE, Code::FailedPrecondition)
         }
         // Error `disk_full`: The disk filled up during a write. Appends are rejected until there is enough free space.
-        // See docs/operations.md#disk-full.
+        // See docs/failures.md#the-disk-is-full.
         ServiceError::DiskFull(_) => row(StatusCode::INSUFFICIENT_STORAGE, Code::ResourceExhausted),
         // Error `disk_nearly_full`: The disk has reached `--disk-high`. Appends are rejected until its use has fallen
         // below `--disk-low`. Retry.

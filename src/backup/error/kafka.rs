@@ -126,14 +126,21 @@ impl KafkaCopyError {
                 (ErrorClass::NotInLog, "backup_gap")
             }
             KafkaCopyError::Behind { .. } => (ErrorClass::Damaged, BEHIND),
+            // Command error `unstorable_record`: Kafka has a record that proglog can't store unchanged, so the copy of
+            // its partition stops there. The message says why.
             KafkaCopyError::UnstorableRecord { .. } => (ErrorClass::Failed, "unstorable_record"),
             KafkaCopyError::TooManyOffsets(error) => {
                 (ErrorClass::of_code(error.code()), error.code())
             }
             KafkaCopyError::UnstorableGroups { .. } => {
+                // Command error `unstorable_group`: Kafka has a group that proglog can't store. The message says why.
                 (ErrorClass::Precondition, "unstorable_group")
             }
+            // Command error `groups_unreadable`: Kafka's records are copied, but not the offsets of all groups. Check
+            // the caller's permissions, and run the copy again.
             KafkaCopyError::UnreadableGroups { .. } => (ErrorClass::Failed, "groups_unreadable"),
+            // Command error `not_final`: `backup --final` has found that Kafka is still in use. Stop the clients that
+            // the message names, and repeat it.
             KafkaCopyError::NotFinal { .. } => (ErrorClass::Precondition, "not_final"),
         }
     }
@@ -160,6 +167,7 @@ const fn class_and_code_of(kind: KafkaErrorKind) -> (ErrorClass, &'static str) {
         | KafkaErrorKind::NoRecords { .. } => (ErrorClass::Failed, UNAVAILABLE),
         KafkaErrorKind::Login => (ErrorClass::Failed, "unauthenticated"),
         KafkaErrorKind::Denied => (ErrorClass::Failed, "permission_denied"),
+        // Command error `kafka_protocol`: Kafka has rejected a request, or its response can't be understood.
         KafkaErrorKind::Protocol => (ErrorClass::Failed, "kafka_protocol"),
         KafkaErrorKind::UnknownTopic => (ErrorClass::Precondition, "no_such_topic"),
         KafkaErrorKind::OtherTopic => (ErrorClass::Precondition, "backup_mismatch"),

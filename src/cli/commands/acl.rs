@@ -138,6 +138,8 @@ fn check(mut args: CheckArgs, context: &Context, out: &mut impl Write) -> anyhow
         model_file: args.files.acl_model_file.clone(),
     };
     let limits = AclLimits { forbids_deny: args.stored_access, ..AclLimits::default() };
+    // Command error `acl`: The policy file or its model can't be used, or rules can't be exported or imported. The
+    // message names the place.
     let list = AccessList::open_within(config, limits)
         .map_err(|error| Failure::new(Exit::Usage, "acl", error.to_string()))?;
     let decide = |action| list.decide_any(&args.subject, &args.object, action);

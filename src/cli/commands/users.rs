@@ -182,6 +182,7 @@ fn remove_from_file(name: &str, path: &Path) -> Result<(), Failure> {
     edit::update(path, |users| {
         users.remove(name).then_some(()).ok_or_else(|| {
             let message = format!("{} has no user `{name}`", path.display());
+            // Command error `no_such_user`: The user doesn't exist. `proglog users list` shows those that do.
             Failure::new(Exit::Failed, "no_such_user", message)
                 .hint("`proglog users list` shows the names; for a stored user, use --kafka")
         })

@@ -107,6 +107,7 @@ pub(super) fn remove(
             missing.unwrap_or_default()
         );
         let hint = "`acl list` shows the stored rules; the operation, --prefixed, --host and --deny have to fit, too";
+        // Command error `no_such_rule`: None of the rules to remove is stored. `proglog acl list` shows those that are.
         return Err(Failure::new(Exit::Failed, "no_such_rule", message).hint(hint).into());
     }
 

@@ -123,6 +123,8 @@ impl RotationArgs {
             }
         };
         let message = format!("{} can't be used in {dir}: {obstacle}", self.flag());
+        // Command error `cannot_rotate`: `append --rotate` can't limit a backup, a directory with a bucket, or a
+        // compacted log. Nothing was read.
         Err(Failure::new(Exit::Precondition, "cannot_rotate", message).hint(hint))
     }
 }

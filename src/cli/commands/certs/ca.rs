@@ -40,6 +40,7 @@ impl Ca {
         let files = CertificateFiles::new(dir, CA_NAME);
         if !files.certificate.exists() {
             let message = format!("there is no CA in {}", dir.display());
+            // Command error `no_authority`: The directory has no CA. `proglog certs init` makes one.
             let failure = Failure::new(Exit::Failed, "no_authority", message);
             return Err(failure.hint("`proglog certs init` makes one, in the directory of --out"));
         }
@@ -74,6 +75,7 @@ impl Ca {
 }
 
 fn load_key(path: &Path) -> Result<KeyPair, Failure> {
+    // Command error `authority_key`: The CA's key can't be read, or other users may read it.
     let secret = read_secret(path)
         .map_err(|error| Failure::new(Exit::Failed, "authority_key", error.to_string()))?;
     let pem = clean_pem(secret.expose());
@@ -107,6 +109,7 @@ fn check(
 
 fn bad(path: &Path, reason: &str) -> Failure {
     let text = path.display().to_string();
+    // Command error `bad_authority`: The CA's certificate or key is invalid, or they don't belong together.
     Failure::new(Exit::Failed, "bad_authority", format!("{text} {reason}"))
         .field("path", text)
         .hint("`proglog certs init --out DIR` creates a new CA in another directory")

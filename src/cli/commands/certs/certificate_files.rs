@@ -80,6 +80,7 @@ fn publish(file: TemporaryFile, path: &Path, replace: bool) -> Result<(), Failur
 fn exists(path: &Path) -> Failure {
     let text = path.display().to_string();
     let message = format!("{text} exists already: nothing was written");
+    // Command error `exists`: A certificate or a key exists already, so nothing was written. `--force` replaces it.
     Failure::new(Exit::Failed, "exists", message).field("path", text)
 }
 

@@ -33,5 +33,6 @@ fn has_begun(found: &StoppedServer, cluster: &str) -> Failure {
     let hint = "`proglog cluster remove NAME` takes a node out of a cluster that has others; keep the directory until \
                 that has succeeded";
     let name = found.membership.server.as_ref().map_or("NAME", |peer| &peer.name);
+    // Command error `has_begun`: `cluster forget` has changed nothing, because the node's cluster has formed.
     Failure::new(Exit::Precondition, "has_begun", message).hint(fill_name(hint, name))
 }

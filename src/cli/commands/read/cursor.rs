@@ -157,6 +157,8 @@ impl Consumer<'_> {
         CommandFailure { message, has_run }: CommandFailure,
         stopping: &AtomicBool,
     ) -> Failure {
+        // Command error `command_failed`: The command that `read` runs for each batch has failed. The cursor stays
+        // before that batch.
         let failure = |message| Failure::new(Exit::Failed, "command_failed", message);
         let Some(Range { start: first, end }) = self.written.take().filter(|_| has_run) else {
             return failure(format!("{message}; the cursor stays where it was"))

@@ -90,6 +90,8 @@ pub(crate) fn check(removed: &[Removed], accepts_loss: bool) -> Result<(), Failu
             "{logs}: the source has removed records that the backup never got, so deleted keys could return"
         );
         if !accepts_loss {
+            // Command error `deleted_keys`: A restore of a compacted topic could bring deleted keys back. Follow the
+            // hint, or accept that with `--accept-loss`.
             let failure = Failure::new(Exit::Precondition, "deleted_keys", risk);
             return Err(failure.hint("add --accept-loss to restore the older records, and to accept that deleted keys may return with them"));
         }

@@ -94,6 +94,7 @@ fn choose_copies(mut reader: CatalogReader, choice: &Choice<'_>) -> Result<Catal
     let is_unknown = |id: &&LogId| copies.iter().flatten().all(|copy| copy.id != **id);
     if let Some(id) = choice.ids.iter().find(is_unknown) {
         let message = format!("no copy of the given topics has the id {id}");
+        // Command error `no_such_copy`: No copy in the backup has the `--id`. Leave the flag out to list the copies.
         let failure = Failure::new(Exit::Precondition, "no_such_copy", message);
         return Err(failure.hint("leave out --id; if a topic has several copies, they are listed"));
     }
@@ -162,6 +163,8 @@ fn ask_for_id(
     let message = format!(
         "the backup has set aside a copy of {topic}, so --id has to name one of its copies"
     );
+    // Command error `ambiguous_copy`: The backup has several copies of the topic. Choose one of those that the hint
+    // lists, with `--id`.
     Failure::new(Exit::Precondition, "ambiguous_copy", message)
         .hint(lines.join("\n  "))
         .field("topic", topic.as_str())
@@ -203,6 +206,8 @@ fn check_deleted(deleted: &[Deleted], accepts_loss: bool) -> Result<(), Failure>
     let of_aborts = logs_that(deleted, |it| it.may_lack_aborts).map(|logs| {
         format!("{logs}: the backup may have missed an abort, so aborted records could return")
     });
+    // Command error `missed_aborts`: The backup may have missed an abort, so a restore could bring aborted records
+    // back. `--accept-loss` accepts that.
     let code = if of_keys.is_some() { "deleted_keys" } else { "missed_aborts" };
     let risks = Vec::from_iter(of_keys.into_iter().chain(of_aborts));
     if !risks.is_empty() && !accepts_loss {

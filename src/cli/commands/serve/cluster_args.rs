@@ -184,6 +184,7 @@ impl ClusterArgs {
         let files = (&self.peer_tls_cert, &self.peer_tls_key, &self.peer_tls_ca);
         let (Some(cert), Some(key), Some(ca)) = files else { return Ok(None) };
         let identity = IdentityFiles { cert: cert.clone(), key: key.clone() };
+        // Command error `tls`: A certificate or a key for TLS can't be read or used.
         let unusable = |error| Failure::new(Exit::Usage, "tls", format!("{error}"));
         let server = TlsFiles { identity: identity.clone(), client_ca: Some(ca.clone()) };
         let client =

@@ -74,6 +74,7 @@ pub(super) fn run(
     let verifier = args.verifier()?;
     let token = read_token(args.file.as_deref())?;
     let token = token.trim();
+    // Command error `token`: A token or its file is invalid.
     let said = Unverified::read(token)
         .map_err(|error| Failure::new(Exit::Failed, "token", error.to_string()))?;
     let now_s = now_us() / 1_000_000;

@@ -6,5 +6,6 @@ use crate::security::KeyError;
 
 /// A key that can't be used is a usage error, which has another exit code than an invalid token.
 pub(super) fn bad_key(error: &KeyError) -> Failure {
+    // Command error `key`: A key for tokens can't be read or used.
     Failure::new(Exit::Usage, "key", error.to_string())
 }

@@ -277,6 +277,8 @@ fn last_named(logs: &[LogState]) -> Option<String> {
 }
 
 fn no_metrics(subject: &str) -> Failure {
+    // Command error `no_metrics`: The server has no metrics for this log, since only its first 1,000 logs have them.
+    // Use `top --server`.
     Failure::new(Exit::Failed, "no_metrics", format!("the server has no metrics for {subject}"))
         .hint("only the first 1,000 logs have them; use --server")
 }

@@ -15,6 +15,7 @@ use crate::security::{MAX_FILE_BYTES, read_users_file};
 const MODE: u32 = 0o600;
 
 pub(super) fn read(path: &Path) -> Result<UsersFile, Failure> {
+    // Command error `users`: The users file can't be read, used or written.
     read_users_file(path).map_err(|error| Failure::new(Exit::Usage, "users", error.to_string()))
 }
 

@@ -76,8 +76,12 @@ impl TransactionError {
                 "transaction_not_open"
             }
             TransactionError::TooManyIds | TransactionError::TooManyAborts { .. } => {
+                // Command error `too_many_transactions`: The server has too many transactional ids, or a log remembers
+                // too many aborted transactions. Try again later.
                 "too_many_transactions"
             }
+            // Command error `transaction_open`: The log has an open transaction. Wait for its end, or abort it with
+            // `proglog transactions abort`.
             TransactionError::Open { .. } => "transaction_open",
         }
     }

@@ -1,4 +1,4 @@
-//! docs/reference/errors.md lists the errors that a server returns, no more and no less.
+//! docs/reference/errors.md lists the errors that a server returns and those of the commands, no more and no less.
 //!
 //! Each error of a log is provoked over HTTP and gRPC, so the page has the statuses that clients really get. The
 //! meanings are comments in the source. So are the errors of requests that never reach a log, since no public type has
@@ -85,12 +85,18 @@ fn source(paths: &[&str]) -> String {
 
 /// Returns the comments of the form ``// Error `code`: meaning``, each with the source that follows it.
 fn comments(source: &str) -> impl Iterator<Item = (&str, String, &str)> {
-    const START: &str = "// Error `";
-    source.match_indices(START).map(move |(at, _)| {
-        let (code, rest) = source[at + START.len()..].split_once("`: ").expect("a meaning");
+    comments_after("// Error `", source)
+}
+
+fn comments_after<'a>(
+    start: &'static str,
+    source: &'a str,
+) -> impl Iterator<Item = (&'a str, String, &'a str)> {
+    source.match_indices(start).map(move |(at, _)| {
+        let (code, rest) = source[at + start.len()..].split_once("`: ").expect("a meaning");
         let mut lines = rest.lines().map(str::trim);
         let first = lines.next();
-        let further = lines.take_while(|line| line.starts_with("// ") && !line.starts_with(START));
+        let further = lines.take_while(|line| line.starts_with("// ") && !line.starts_with(start));
         let meaning = Vec::from_iter(first.into_iter().chain(further.map(|line| &line[3..])));
         (code, meaning.join(" "), rest)
     })
@@ -142,6 +148,29 @@ fn assert_complete(rows: &Rows, has_status: fn(&Row) -> bool, in_source: Vec<&st
     assert_eq!(BTreeSet::from_iter(listed), codes, "each code needs a comment with its meaning");
 }
 
+/// Returns the codes that only commands and the library have, with their meanings. Fails if one has no comment.
+fn rows_of_commands(of_servers: &Rows) -> Vec<[String; 2]> {
+    let source = source(&["src/cli", "src/backup", "src/client/error.rs", "src/log/base/types"]);
+    let meanings = comments_after("// Command error `", &source);
+    let meanings = BTreeMap::from_iter(meanings.map(|(code, meaning, _)| (code, meaning)));
+    for code in meanings.keys() {
+        assert!(source.contains(&format!("\"{code}\"")), "no command has the code {code}");
+        assert!(!of_servers.contains_key(*code), "{code} is listed twice");
+    }
+
+    // A code is the second argument of `Failure::new`, follows its class, or is returned by a function `code`.
+    let place = r#"(?:Failure::new\([^,]*,|ErrorClass::\w+,|unmet\()\s*"([a-z_]+)""#;
+    let place = regex::Regex::new(place).expect("a pattern");
+    let given = place.captures_iter(&source).map(|found| found.extract::<1>().1[0]);
+    let is_name = |code: &&str| code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+    let mut codes = BTreeSet::from_iter(given.chain(codes_of_requests(&source)).filter(is_name));
+    assert!(codes.contains("deleted_keys") && codes.contains("evicted"), "{codes:?}");
+    codes.retain(|code| !of_servers.contains_key(*code) && !meanings.contains_key(code));
+    assert!(codes.is_empty(), "each needs a comment \"Command error `code`: meaning\": {codes:?}");
+
+    meanings.into_iter().map(|(code, meaning)| [names([code]), meaning]).collect()
+}
+
 #[tokio::test]
 async fn the_page_has_every_error_with_the_statuses_that_clients_get() {
     let http = source(&["src/server/http"]);
@@ -151,6 +180,7 @@ async fn the_page_has_every_error_with_the_statuses_that_clients_get() {
     assert_complete(&rows, |row| !row.http.is_empty(), codes_of_requests(&http));
     let reasons = quoted(&grpc).filter(|word| is_code(word)).collect();
     assert_complete(&rows, |row| !row.grpc.is_empty(), reasons);
+    let of_commands = rows_of_commands(&rows);
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|(_, row)| row.http.first().copied().unwrap_or(u16::MAX));
     let rows = rows.into_iter().map(|(code, row)| {
@@ -160,6 +190,12 @@ async fn the_page_has_every_error_with_the_statuses_that_clients_get() {
     });
     let mut page = Markdown::default();
     page.table(["code", "HTTP", "gRPC", "numbers", "meaning"], rows.collect());
+    page.heading(2, "Codes of commands");
+    page.text(
+        "With `--output json`, a command that fails prints its error's code. That is either a server's code from above, \
+         or one of these. The library has some of them, too.",
+    );
+    page.table(["code", "meaning"], of_commands);
     page.assert_is_page("errors.md");
 }
 

@@ -117,5 +117,6 @@ pub(super) async fn connect(server: &str) -> Result<LogCalls, Failure> {
 
 fn failed(status: &Status) -> Failure {
     let message = format!("the server responded with {:?}: {}", status.code(), status.message());
+    // Command error `refused`: The server has rejected a request of `bench`.
     Failure::new(Exit::Failed, "refused", message)
 }

@@ -149,6 +149,7 @@ impl DecodeArgs {
 
     fn registry(&self, url: &str, server: &ServerArgs) -> Result<SchemaRegistry, Failure> {
         let login = match (&self.schema_registry_user, &self.schema_registry_password_file) {
+            // Command error `password`: A password is missing or invalid, or its file can't be used.
             (Some(user), Some(path)) => Some(
                 Token::password_file(user, path)
                     .map_err(|error| Failure::new(Exit::Usage, "password", error.to_string()))?,

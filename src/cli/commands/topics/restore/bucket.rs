@@ -185,6 +185,8 @@ impl State {
             if !accepts_loss {
                 let hint =
                     format!("give --at {later}, or add --accept-loss to go without those records");
+                // Command error `state_too_early`: The bucket has later records of the topic than the state that `--at`
+                // has chosen. Give the time that the hint names, or add `--accept-loss`.
                 let failure = Failure::new(Exit::Precondition, "state_too_early", message);
                 return Err(failure.hint(hint).field("later_time", later));
             }
@@ -214,6 +216,8 @@ impl State {
         }
         let topics =
             named("topic", &Vec::from_iter(intact.iter().map(LogName::as_str))).unwrap_or_default();
+        // Command error `state_too_late`: The state that `--at` has chosen is from after the mistake. Give an earlier
+        // time.
         let failure = self.ask_for_earlier(Failure::new(
             Exit::Precondition,
             "state_too_late",

@@ -18,6 +18,8 @@ pub(super) fn check(uncopied: &Uncopied, args: &RestoreArgs) -> Result<(), Failu
         tracing::warn!("{message}; --replace keeps them");
         return Ok(());
     }
+    // Command error `uncopied_records`: The live topic has records that no copy has, so deleting it would lose them.
+    // Restore with `--replace`, or back it up again.
     Err(Failure::new(Exit::Precondition, "uncopied_records", message).hint(
         "restore with --replace, which keeps them and needs no deletion; or stop all producers, and back the topic up again",
     ))

@@ -12,6 +12,8 @@ impl LogError {
             LogError::OutOfRange { .. } => "offset_out_of_range",
             LogError::Corrupt(_) => "corrupt",
             LogError::Aborted { .. } => "aborted",
+            // Command error `evicted`: The record has left the disk, and only the server reads it from its bucket. Add
+            // `--server`.
             LogError::Evicted { .. } => "evicted",
             LogError::BucketDamaged { .. } => "bucket_damaged",
             LogError::BucketUnavailable { .. } => "bucket_unavailable",
@@ -25,10 +27,15 @@ impl LogError {
             LogError::ReservedType { .. } => "reserved_type",
             LogError::KeyRequired { .. } => "key_required",
             LogError::EmptyBatch => "empty_batch",
+            // Command error `gap_too_wide`: Too many offsets are missing between two segments for a repair. Check whether
+            // the later segment belongs to this log.
             LogError::GapTooWide { .. } => "gap_too_wide",
+            // Command error `no_offsets_left`: The log has used its highest offset. Begin a new log.
             LogError::NoOffsetsLeft { .. } => "no_offsets_left",
             LogError::Busy { .. } => "busy",
             LogError::Failed { .. } | LogError::StoreLost { .. } => "failed",
+            // Command error `panicked`: A thread has panicked while it wrote to the log, which is a bug. Open the log
+            // again.
             LogError::Panicked => "panicked",
             LogError::WaitsForCluster { .. } => "starting",
             LogError::NoLeader => "no_leader",
@@ -38,23 +45,39 @@ impl LogError {
             }
             LogError::Closed => "closed",
             LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => "damaged",
+            // Command error `member_damaged`: A file with a node's Raft state is missing or damaged. Replace the node.
             LogError::MemberDamaged { .. } | LogError::NodeDamaged { .. } => "member_damaged",
+            // Command error `cluster_member`: The directory belongs to a node of a cluster. Use `--server`.
             LogError::ClusterMember { .. } | LogError::Migrated { .. } => "cluster_member",
             LogError::NewerFormat { .. } => "newer_format",
+            // Command error `not_a_member`: The directory belongs to no cluster.
             LogError::NotAMember { .. } => "not_a_member",
+            // Command error `has_records`: A new node needs an empty directory. To keep the records, convert it with
+            // `cluster init`.
             LogError::HasRecords { .. } => "has_records",
+            // Command error `entry_refused`: Only in the library: an entry can't be appended to a Raft log.
             LogError::EntryRefused { .. } => "entry_refused",
+            // Command error `no_such_entry`: Only in the library: a Raft log doesn't have this entry.
             LogError::NoSuchEntry { .. } => "no_such_entry",
+            // Command error `entry_missing`: A node's Raft log lacks an entry between two others. Replace the node.
             LogError::EntryMissing { .. } => "entry_missing",
+            // Command error `committed`: Only in the library: a truncation would remove committed records.
             LogError::Committed { .. } => "committed",
             LogError::Replaced { .. } => "log_replaced",
             LogError::NoSuchLog { .. } => "no_such_log",
+            // Command error `dangling_link`: A symbolic link on the way to the log leads nowhere. Mount the volume, or
+            // mend the link.
             LogError::DanglingLink { .. } => "dangling_link",
+            // Command error `no_such_segment`: No segment begins at this offset.
             LogError::NoSuchSegment { .. } => "no_such_segment",
+            // Command error `not_a_directory`: The log's path leads to a file. Give `--dir` the directory that holds
+            // the segments.
             LogError::NotADirectory { .. } => "not_a_directory",
             LogError::Catalog(error) => error.code(),
             LogError::Producer(error) => error.code(),
             LogError::UpgradeNeeded => "upgrade_needed",
+            // Command error `config`: The configuration file or a setting is invalid. The message names the line or the
+            // flag.
             LogError::Config(_) => "config",
             LogError::DiskFull { .. } => "disk_full",
             LogError::Io { .. } => "io",
