@@ -34,7 +34,9 @@ pub(super) fn print(missing: &[MissingSchema], out: &mut impl Write) -> io::Resu
     }
     writeln!(
         out,
-        "To bring them back with their ids, set SCHEMA_REGISTRY_URL to the server's HTTP address, and run:"
+        "If the server needs a login, put it into the URL, as in https://USER:PASSWORD@HOST:8080. For a token or a \
+         certificate, add curl's options to the first command.\n\
+         To bring the schemas back with their ids, set SCHEMA_REGISTRY_URL to the server's HTTP address, and run:"
     )?;
     commands(missing).iter().try_for_each(|command| writeln!(out, "    {command}"))
 }
