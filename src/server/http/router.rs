@@ -132,7 +132,7 @@ impl Router {
         };
         let found = at(request).or_else(|| at(path::normalize_unless_redirected(request)));
 
-        // Other registries answer HEAD like GET, and `curl --head` and `wget --spider` wait for that.
+        // Other registries answer HEAD like GET, and scripts with curl or wget wait for that.
         let is_like_get = registry::is_probe(&self.app, request)
             || (request.method() == Method::HEAD && is_for_registry(&self.app, request));
         let method = if is_like_get { &Method::GET } else { request.method() };
