@@ -49,6 +49,10 @@ pub(crate) enum BackupError {
     #[error("{} has transactional ids of its own, so it is a server's directory", quoted(backup.as_os_str()))]
     DirectoryOfServer { backup: PathBuf },
 
+    /// The destination has taken over from its source, or is about to.
+    #[error("{} was promoted, so it is no longer a copy", quoted(backup.as_os_str()))]
+    Promoted { backup: PathBuf },
+
     /// The destination has stored ACL rules or users, and nothing in common with the source.
     #[error("{} has the stored ACL rules or users of another server", quoted(backup.as_os_str()))]
     OtherServersAccess { backup: PathBuf },
@@ -241,6 +245,9 @@ impl BackupError {
             BackupError::NothingPermitted | BackupError::Unlisted { .. } => {
                 (ErrorClass::Failed, "permission_denied")
             }
+            // Command error `promoted`: The directory was promoted, so no backup can continue it. Once it has changed,
+            // it can't be promoted again either.
+            BackupError::Promoted { .. } => (ErrorClass::Precondition, "promoted"),
             // Command error `usage`: The command line or a variable is wrong. Nothing was done.
             BackupError::AllExcluded => (ErrorClass::Usage, "usage"),
             // Command error `backup_mismatch`: The backup and the source or the live topic have different histories, so

@@ -10,6 +10,7 @@ use super::observer::{Observer, Stop};
 use super::outcome::Outcome;
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::kept_ids::KeptIds;
+use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::fs::OsFileSystem;
 use crate::log::{Catalog, Cursor, LogEntry, LogError, LogName, Offset};
 use crate::text::error_class::ErrorClass;
@@ -63,11 +64,21 @@ pub(crate) fn open_backup(
     options: &Options,
     first_offset: Offset,
 ) -> Result<BackupDir, BackupError> {
+    reject_promoted(path)?;
     let mut backup = BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
         .map_err(|error| in_destination(error, path))?;
+    // Check again, because a promotion may have held the lock for which this process has waited.
+    reject_promoted(path)?;
     backup.compresses = options.compresses;
     backup.keeps_bounds = !options.is_restore;
     Ok(backup)
+}
+
+fn reject_promoted(path: &Path) -> Result<(), BackupError> {
+    match PromotionStage::of(path) {
+        Some(_) => Err(BackupError::Promoted { backup: path.to_owned() }),
+        None => Ok(()),
+    }
 }
 
 fn in_destination(error: LogError, path: &Path) -> BackupError {

@@ -6,6 +6,8 @@ pub(super) mod caller;
 #[cfg(feature = "program")]
 mod kafka_copy;
 mod lanes;
+#[cfg(feature = "program")]
+mod promotion;
 mod races;
 mod set_aside;
 mod time;

@@ -451,6 +451,7 @@ mod tests {
                 // Nor has `backup --kafka`, which mustn't give the other backups of a machine another source.
                 // A variable mustn't make `read` move a group.
                 // `dev` reads no variable at all.
+                // The gaps of a promotion can't be changed later, so they are chosen on the command line.
                 // A variable mustn't make a restore go back to an earlier time unnoticed.
                 // The flags for one search have none, and neither has the other name of `--log`.
                 if has_none
@@ -465,6 +466,7 @@ mod tests {
                     || is_reset
                     || is_of_restore
                     || is_for_rotation
+                    || command.get_name() == "promote" && long != "node-name"
                     || long == "sort"
                     || is_new_password
                     || describes_rule

@@ -10,6 +10,7 @@ use super::commands::bucket::{self, BucketArgs};
 use super::commands::certs::{self, CertsArgs};
 use super::commands::cluster::{self, ClusterArgs};
 use super::commands::dev::{self, DevArgs};
+use super::commands::promote::{self, PromoteArgs};
 use super::commands::serve::{self, ServeArgs};
 use super::commands::token::{self, TokenArgs};
 use super::commands::top::{self, TopArgs};
@@ -35,6 +36,7 @@ pub(crate) enum ServerCommand {
     Serve(Box<ServeArgs>),
     Dev(DevArgs),
     Cluster(ClusterArgs),
+    Promote(PromoteArgs),
     Bucket(BucketArgs),
     Users(UsersArgs),
     Token(TokenArgs),
@@ -102,6 +104,9 @@ impl ServerCommand {
             ServerCommand::Dev(args) => dev::run(args, context, out),
             ServerCommand::Cluster(args) => {
                 cluster::run(args, context, &mut IgnoringClosedPipe::new(out))
+            }
+            ServerCommand::Promote(args) => {
+                promote::run(&args, context, &mut IgnoringClosedPipe::new(out))
             }
             ServerCommand::Bucket(args) => {
                 bucket::run(args, context, &mut IgnoringClosedPipe::new(out))

@@ -8,6 +8,7 @@ use std::fs;
 use std::mem;
 use std::path::Path;
 
+use super::catalog::as_item;
 use super::frame::sealed;
 use super::journal::pieces;
 use crate::log::base::format::frame;
@@ -16,6 +17,7 @@ use crate::log::base::format::pack::split_frame;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::catalog::{Change, Extent, LogEntry, LogSettings};
+use crate::log::copies::promotion_plan::PromotionPlan;
 use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::{Log, LogConfig, LogId, Offset, SyncPolicy};
@@ -25,9 +27,9 @@ const CATALOG: &[u8] = include_bytes!("../../seeds/catalog/with-tail");
 
 const MAX_RECORD_BYTES: u64 = 100;
 
-/// Takes `bytes` as pieces, whose first byte says what each is: `E` the entry of a log, `F` the fields of a frame, and
-/// `C` the head of a chunk with the frames before it. The chunks go to a log in `scratch`. Returns whether an entry or
-/// a chunk was accepted.
+/// Takes `bytes` as pieces, whose first byte says what each is: `E` the entry of a log, `F` the fields of a frame, `C`
+/// the head of a chunk with the frames before it, and `P` the plan of a promotion. The chunks go to a log in `scratch`.
+/// Returns whether an entry, a chunk or a plan was accepted.
 ///
 /// # Panics
 /// A property doesn't hold.
@@ -38,6 +40,7 @@ pub fn restore(scratch: &Path, bytes: &[u8]) -> bool {
     for piece in pieces(bytes).0 {
         match piece {
             [b'E', entry @ ..] => is_accepted |= publish(entry).is_some(),
+            [b'P', message @ ..] => is_accepted |= read_plan(message).is_some(),
             [b'F', fields @ ..] => frames.extend(sealed(fields)),
             [b'C', head @ ..] => {
                 let head = MessageReader::new(head).read_all(ChunkHead::read).unwrap_or_default();
@@ -113,4 +116,13 @@ fn append(dir: &Path, chunks: Vec<Chunk>) -> bool {
         assert_eq!(log.read(offset).expect("a restored record").value, value);
     }
     extent.append_offset > Offset(0)
+}
+
+/// A plan that can be read moves no log back, and survives being written again.
+fn read_plan(message: &[u8]) -> Option<()> {
+    let plan = PromotionPlan::decode(&as_item(message)).ok()?;
+    assert!(plan.logs.iter().all(|log| log.copied_to <= log.next_offset), "a log moves back");
+    let written = plan.encode().expect("what was read can be written");
+    assert_eq!(PromotionPlan::decode(&written), Ok(plan));
+    Some(())
 }

@@ -12,6 +12,10 @@ use crate::log::copies::backup::{LogCopy, MAX_GAP_RECORDS};
 use crate::log::{LogEntry, ONLY_GAPS, Offset};
 use crate::text::words::offset_range;
 
+/// A wider gap is marked with one lost block, since a tombstone takes 47 bytes. The offsets that a promotion has skipped
+/// make such a gap once the source has removed them.
+const MAX_TOMBSTONES: u64 = 100_000;
+
 impl BackupPass<'_> {
     /// Whether this is a backup, and no run has finished its copy of the log.
     pub(super) fn is_first_copy(&self, log: &LogEntry) -> bool {
@@ -98,6 +102,9 @@ impl BackupPass<'_> {
         }
         if !lost.is_empty() && lost.end.since(lost.start) > MAX_GAP_RECORDS {
             return Err(BackupError::Gap { log: log.name.clone(), lost });
+        }
+        if lost.end.since(lost.start) > MAX_TOMBSTONES {
+            return self.own(copy.mark_compacted_lost(end));
         }
         self.own(copy.mark_lost(end))
     }

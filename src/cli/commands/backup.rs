@@ -265,7 +265,7 @@ pub(super) fn prepare_restore(path: &Path) -> Result<(), Failure> {
 }
 
 /// Lets only their owner read the files that this process creates from now on.
-fn make_files_private() {
+pub(super) fn make_files_private() {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
 }
 

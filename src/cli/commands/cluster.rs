@@ -3,7 +3,7 @@
 mod forget;
 mod health;
 pub(super) mod hints;
-mod init;
+pub(super) mod init;
 mod recover;
 mod salvage;
 mod versions;

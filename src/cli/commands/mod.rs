@@ -1,7 +1,7 @@
 //! The subcommands, one module each, with its `Args` and a `run` that prints to a writer and returns an `Exit`.
 //!
 //! - Data: `append`, `read`, `truncate`, `pack`, `logs`, `topics`, `cursors`, `groups`, `transactions`, `backup`,
-//!   `restore`.
+//!   `restore`, `promote`.
 //! - Inspection and repair: `info`, `top`, `dump_index`, `verify`, `repair`, `bench`.
 //! - Servers: `serve`, `dev`, `cluster`, and for security `users`, `token`, `acl`, `certs`.
 //! - Documentation: `completions`, `man`.
@@ -35,6 +35,8 @@ pub(super) mod certs;
 pub(super) mod cluster;
 #[cfg(feature = "program")]
 pub(super) mod dev;
+#[cfg(feature = "program")]
+pub(super) mod promote;
 #[cfg(feature = "program")]
 pub(super) mod serve;
 #[cfg(feature = "program")]

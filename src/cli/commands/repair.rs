@@ -85,6 +85,7 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    log_dir::check_not_half_promoted(&context.root)?;
     let (reader, entry) = named_log::entry(context)?;
     let repairer = Repairer { args: &args, reader: &reader, context };
     let covers_several = match context.scope {

@@ -21,7 +21,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::retention_notes::note_restored_retention;
-use crate::cli::system::rescue;
+use crate::cli::system::{log_dir, rescue};
 use crate::log::LogName;
 use crate::log::copies::backup::is_incomplete;
 
@@ -81,6 +81,7 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let from = args.backup.as_ref().ok_or_else(advice)?;
+    log_dir::check_not_half_promoted(&context.root)?;
     #[cfg(feature = "program")]
     match from.to_str().filter(|text| BucketUrl::is_meant(text)) {
         Some(_) if args.include_deleted => {
@@ -125,11 +126,19 @@ pub(crate) fn run(
     copy_time::note(context);
     note_restored_retention(context);
     rescue::check_intact(from).map_err(|failure| failure.about(from))?;
+    note_promotion(context);
     context.note(&format!(
         "`proglog -d {} serve` serves it; add your other flags, such as --kafka-addr",
         quoted(context.root.as_os_str())
     ));
     Ok(Exit::Done)
+}
+
+fn note_promotion(context: &Context) {
+    context.note(&format!(
+        "if this replaces a lost server, run `proglog -d {} promote`, or new records reuse lost offsets",
+        quoted(context.root.as_os_str())
+    ));
 }
 
 /// Replaces hints that would be taken to be about the directory of `--dir`.

@@ -6,10 +6,11 @@ use crate::cli::reporting::failure::Failure;
 
 /// The words that need the feature `program`. `--server` and `--http` are flags of both builds, since the environment
 /// may set them.
-const OF_PROGRAM: [&str; 30] = [
+const OF_PROGRAM: [&str; 31] = [
     "top",
     "serve",
     "dev",
+    "promote",
     "users",
     "token",
     "acl",

@@ -13,7 +13,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Main", &["append", "read", "dump-index", "verify", "serve", "dev"]),
     ("Data", &["info", "topics", "logs", "groups", "cursors", "transactions"]),
     ("Maintenance", &["backup", "restore", "repair", "truncate", "pack"]),
-    ("Server", &["top", "cluster", "bucket"]),
+    ("Server", &["top", "cluster", "promote", "bucket"]),
     ("Security", &["certs", "users", "token", "acl"]),
     ("Other", &["bench", "completions", "man"]),
 ];

@@ -98,6 +98,8 @@ fn hint(error: &BackupError) -> Option<String> {
         BackupError::Unlisted { .. } => "ask for the permission `consume` on it, or leave it out with --exclude; if it is being restored, wait for that".into(),
         BackupError::BackupOfKafka { .. } => "continue it with --kafka, or name another directory as DEST".into(),
         BackupError::DirectoryOfServer { .. } | BackupError::OtherServersAccess { .. } => "name another directory as DEST".into(),
+        BackupError::Promoted { .. } => "stop the job that copies into it, or name a new directory as DEST. If `promote` was \
+            interrupted, run it again".into(),
         BackupError::Mismatch { .. } => NEW_BACKUP.into(),
         BackupError::NothingInCommon { log, backup } => restore_or_begin_anew(log, backup),
         BackupError::Gap { log, lost } if lost.end.since(lost.start) <= MAX_GAP_RECORDS => format!(

@@ -19,7 +19,7 @@ pub(crate) const TOPIC: &str = "--topic";
 
 /// The flags with which each command names its target. The first row that fits counts. The commands without a row
 /// take none, or never mean the caller's directory, as `restore` and `serve` in a hint.
-const TARGET_FLAGS: [(&str, &[&str]); 24] = [
+const TARGET_FLAGS: [(&str, &[&str]); 25] = [
     ("append", &[DIR, SERVER, LOG, TOPIC]),
     ("read", &[DIR, SERVER, LOG, TOPIC]),
     ("info", &[DIR, SERVER, LOG, TOPIC]),
@@ -38,6 +38,7 @@ const TARGET_FLAGS: [(&str, &[&str]); 24] = [
     ("topics", &[DIR, SERVER]),
     ("groups", &[DIR, SERVER]),
     ("transactions", &[DIR, SERVER]),
+    ("promote", &[DIR]),
     ("cluster init", &[DIR]),
     ("cluster recover", &[DIR]),
     ("cluster forget", &[DIR]),

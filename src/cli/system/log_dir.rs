@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, quoted};
+use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::node::wal::MemberLog;
 use crate::log::{self, LogError, LogReader};
 
@@ -48,6 +49,7 @@ pub(crate) fn check_complete(dir: &Path) -> Result<(), Failure> {
     if !log::copies::backup::is_incomplete(dir) {
         return Ok(());
     }
+    check_not_half_promoted(dir)?;
     let name = dir.display();
     let message =
         format!("the copy into {name} hasn't finished: records, logs and cursors may be missing");
@@ -56,8 +58,23 @@ pub(crate) fn check_complete(dir: &Path) -> Result<(), Failure> {
         .field("dir", name.to_string()))
 }
 
+/// Fails if the promotion of a directory was interrupted, so that only some of its logs may have their gaps.
+pub(crate) fn check_not_half_promoted(dir: &Path) -> Result<(), Failure> {
+    if PromotionStage::of(dir) != Some(PromotionStage::Begun) {
+        return Ok(());
+    }
+    let name = dir.display();
+    let message = format!("the promotion of {name} hasn't finished");
+    Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
+        .hint(finish_copy(dir))
+        .field("dir", name.to_string()))
+}
+
 /// The advice for a copy that hasn't finished.
 pub(crate) fn finish_copy(dir: &Path) -> String {
+    if PromotionStage::of(dir) == Some(PromotionStage::Begun) {
+        return "run the same `promote` again to finish it".to_owned();
+    }
     format!(
         "run the same `restore` or `backup` again to finish it; if its source is gone or damaged, \
          `proglog -d {} repair --yes --accept-loss` accepts it without the records, logs and cursors that it lacks",

@@ -11,7 +11,7 @@ pub(in crate::log) mod finding;
 pub(in crate::log) mod losses;
 pub(in crate::log) mod lost_start;
 mod outcomes_check;
-mod quarantine;
+pub(super) mod quarantine;
 pub(in crate::log) mod repair;
 mod repair_outcomes;
 pub(in crate::log) mod repair_plan;

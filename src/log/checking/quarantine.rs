@@ -66,6 +66,13 @@ impl Quarantine {
         self.dir.sync()
     }
 
+    /// Moves a file or a folder into the quarantine under its own name. The caller syncs the folder that it leaves.
+    pub(in crate::log) fn take(&self, from: &Path) -> Result<(), LogError> {
+        let to = self.dir.path.join(from.file_name().unwrap_or_default());
+        self.dir.fs.rename(from, &to).map_err(|error| LogError::io("rename to", &to, error))?;
+        self.dir.sync()
+    }
+
     pub(in crate::log) fn into_path(self) -> PathBuf {
         self.dir.path
     }

@@ -76,7 +76,8 @@ pub(in crate::log) fn plan_in(
 fn incomplete_copies(dir: &LogDir) -> Result<Vec<LogDir>, LogError> {
     let named = LogsFolder::of(dir).list()?.into_iter();
     let named = named.map(|(_, path)| LogDir { path, ..dir.clone() });
-    Ok(named.chain([dir.clone()]).filter(LogDir::is_marked_incomplete).collect())
+    let is_copy = |dir: &LogDir| dir.is_marked_incomplete() && !dir.is_half_promoted();
+    Ok(named.chain([dir.clone()]).filter(is_copy).collect())
 }
 
 /// Repairs a log by the steps that `consent` allows. Files with damage are first copied to a numbered folder in

@@ -176,10 +176,12 @@ pub(in crate::log) fn verify_in(
 /// The finding for every log of a copy that hasn't finished.
 fn incomplete_copy(dir: &LogDir, lowest_offset: Offset) -> Option<Finding> {
     let marked = [dir.root(), dir.clone()].into_iter().find(LogDir::is_marked_incomplete)?;
-    let message = format!(
-        "the copy into {} hasn't finished: records, logs and cursors may be missing",
-        marked.path.display()
-    );
+    let path = marked.path.display();
+    let message = if marked.is_half_promoted() {
+        format!("the promotion of {path} hasn't finished")
+    } else {
+        format!("the copy into {path} hasn't finished: records, logs and cursors may be missing")
+    };
     Some(Finding::of_node(FindingKind::IncompleteCopy, lowest_offset, message))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! - `receiver`: appends the frames of another log to a copy
 //! - `backup`, `settling`: a copy in a directory, and making it writable
+//! - `promotion`, `promotion_plan`: making a copy the successor of its lost source
 //! - `bucket`: the objects of a copy in a server's bucket
 //! - `restore`: copying topics back into a running server
 
@@ -9,6 +10,9 @@
 pub(crate) mod backup;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) mod bucket;
+#[cfg(feature = "program")]
+pub(crate) mod promotion;
+pub(crate) mod promotion_plan;
 pub(super) mod receiver;
 pub(crate) mod restore;
 pub(super) mod settling;

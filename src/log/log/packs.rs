@@ -6,7 +6,7 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use crate::log::base::format::pack::PackHead;
+use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::base::system::dir::SegmentFiles;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{LogError, Offset};
@@ -21,6 +21,7 @@ use crate::log::single::packing::new_pack::NewPack;
 use crate::log::single::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
 use crate::log::single::packing::pass::PackPass;
 use crate::log::single::packing::{merge, new_start, replacement};
+use crate::log::single::reading::frames::Frames;
 use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::writing::writer::unix_micros;
 
@@ -151,6 +152,17 @@ impl Log {
         compacted_to: Offset,
         layout: PackLayout,
     ) -> Result<NewPack, LogError> {
+        let mut new = self.begin_untimed_pack(compress, compacted_to, layout)?;
+        new.note_time(self.last_timestamp_us().unwrap_or(0));
+        Ok(new)
+    }
+
+    fn begin_untimed_pack(
+        &self,
+        compress: bool,
+        compacted_to: Offset,
+        layout: PackLayout,
+    ) -> Result<NewPack, LogError> {
         self.resume()?;
         self.seal()?;
         let head = PackHead {
@@ -160,9 +172,18 @@ impl Log {
             compacted_to,
             ..PackHead::default()
         };
-        let mut new = NewPack::create(&self.dir, head, layout)?;
-        new.note_time(self.last_timestamp_us().unwrap_or(0));
-        Ok(new)
+        NewPack::create(&self.dir, head, layout)
+    }
+
+    /// Leaves the offsets up to `next` empty, durably, unless the log has reached that. The gap has no timestamp, so
+    /// retention counts its age from now on, and not from the last record's time.
+    pub(in crate::log) fn skip_to(&self, next: Offset) -> Result<(), LogError> {
+        if next <= self.append_offset() {
+            return Ok(());
+        }
+        let mut gap = self.begin_untimed_pack(false, ONLY_GAPS, PackLayout::default())?;
+        gap.put_copied(&Frames { next, ..Frames::default() }, true)?;
+        self.append_pack(gap)
     }
 
     /// Merges the small sealed segments from `start` on, until there are only a few of them.

@@ -38,6 +38,7 @@
 //! - `backup` and `backup_losses`: copies of a directory and of a server, also after its files were removed
 //! - `backup_sequences`: what a backup prunes, and what it reports, after several mishaps
 //! - `standby`: a copy's time, and the warning and the metrics of `backup --follow`
+//! - `promote`: a copy that takes over from its lost source
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
@@ -82,6 +83,7 @@ mod own_files;
 mod pack;
 mod pack_kills;
 mod partitions;
+mod promote;
 mod ranges;
 mod retries;
 mod rotation;

@@ -7,7 +7,7 @@ use crate::cli::reporting::output::quoted;
 use crate::log::LogError;
 
 /// How to start the node of a new one-node cluster.
-pub(super) fn start_line(dir: &Path, name: &str) -> String {
+pub(crate) fn start_line(dir: &Path, name: &str) -> String {
     format!("`proglog -d {} serve --node-name {name}` starts it", quoted(dir.as_os_str()))
 }
 

@@ -73,6 +73,11 @@ pub(super) fn run(
     Ok(Exit::Done)
 }
 
+/// Runs the command as the last step of another one.
+pub(crate) fn run_for(name: &str, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    run(&InitArgs { node_name: name.to_owned(), first_offset: 0 }, context, out)
+}
+
 fn explain(error: &LogError, data: &Path) -> Failure {
     let hint = match error {
         LogError::HasRecords { dir } if dir == data => {

@@ -126,6 +126,7 @@ impl BucketArgs {
 
         let exit = report(&restore, context, out)?;
         note_restored_retention(context);
+        super::note_promotion(context);
         let flag = if self.take_over { format!(" --bucket {}", bucket.url) } else { String::new() };
         let dir = quoted(dir.as_os_str());
         context.note(&format!(

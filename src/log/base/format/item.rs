@@ -34,6 +34,7 @@ pub(in crate::log) enum FileKind {
     Manifest = 13,
     Increment = 14,
     Bounds = 15,
+    Promoted = 16,
 }
 
 impl FileKind {
@@ -54,6 +55,7 @@ impl FileKind {
             FileKind::Manifest => "manifest",
             FileKind::Increment => "increment",
             FileKind::Bounds => "bounds",
+            FileKind::Promoted => "promoted",
         }
     }
 }

@@ -28,7 +28,7 @@ pub(in crate::log) const LOGS_DIR: &str = "logs";
 const WAL_DIR: &str = "wal";
 
 /// An empty file that exists while a backup or a restore into this directory is unfinished. In the folder of a named
-/// log, it concerns the first copy of that log's topic.
+/// log, it concerns the first copy of that log's topic. During a promotion, it holds the plan.
 const INCOMPLETE_FILE: &str = "incomplete";
 
 /// The file with a backup's random id, which distinguishes it from other backups.
@@ -335,6 +335,16 @@ impl LogDir {
         self.fs.is_dir(&self.path.join(INCOMPLETE_FILE)).is_ok_and(|is_dir| !is_dir)
     }
 
+    pub(in crate::log) fn incomplete_path(&self) -> PathBuf {
+        self.path.join(INCOMPLETE_FILE)
+    }
+
+    /// Whether the file `incomplete` holds the plan of a promotion. Only that promotion may remove it.
+    pub(in crate::log) fn is_half_promoted(&self) -> bool {
+        let n_bytes = || self.fs.open(&self.incomplete_path(), Access::Read)?.len();
+        self.is_marked_incomplete() && n_bytes().is_ok_and(|n_bytes| n_bytes > 0)
+    }
+
     /// Whether the directory that this log belongs to is marked as an unfinished copy.
     pub(in crate::log) fn is_in_incomplete_copy(&self) -> bool {
         self.root().list().is_ok_and(|listing| listing.is_incomplete)
@@ -437,7 +447,8 @@ fn parse_name(name: &str) -> Option<FileName> {
 /// Whether this is the name of a new file that has to take the place of one of the directory's own files.
 fn is_unfinished(name: &str) -> bool {
     name.strip_suffix(UNFINISHED).is_some_and(|old| {
-        [PRODUCERS_FILE, OUTCOMES_FILE, KAFKA_SOURCE_FILE, SET_ASIDE_FILE].contains(&old)
+        [PRODUCERS_FILE, OUTCOMES_FILE, KAFKA_SOURCE_FILE, SET_ASIDE_FILE, INCOMPLETE_FILE]
+            .contains(&old)
             || parse_name(old).is_some()
     })
 }

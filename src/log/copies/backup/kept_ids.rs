@@ -92,7 +92,7 @@ impl KeptIds {
     }
 
     /// Replaces the ids of a catalog by these.
-    pub(super) fn put_into(&self, catalog: &mut Catalog) {
+    pub(in crate::log::copies) fn put_into(&self, catalog: &mut Catalog) {
         let old = catalog.clone();
         for (id, _) in old.transactions_after("") {
             if !self.ids.contains_key(id) {

@@ -20,7 +20,7 @@ use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
 
 /// The highest end of a restored log. It leaves room for appends within Kafka's signed offsets.
-pub(super) const MAX_END: Offset = Offset(1 << 62);
+pub(in crate::log::copies) const MAX_END: Offset = Offset(1 << 62);
 
 /// The field `unsynced` of a chunk's frames. They get nested in a node's WAL; see [`Extent::append`].
 pub(super) const UNSYNCED: u32 = u32::MAX;

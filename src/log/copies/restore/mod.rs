@@ -15,7 +15,7 @@
 //! merges those of a live log with them. `cover` says where the backup can stand in for a damaged live log. The
 //! catalog's rules are in `catalog/state/staging.rs` and `replacement.rs`.
 
-mod chunk;
+pub(super) mod chunk;
 #[cfg(feature = "program")]
 pub(crate) mod cover;
 #[cfg(feature = "program")]

@@ -61,7 +61,8 @@ impl Ends {
     }
 
     fn between(view: &Arc<View>, offsets: &Range<Offset>) -> Result<Ends, LogError> {
-        let newest = Offset(offsets.end.0.saturating_sub(1)).max(offsets.start);
+        let end = before_untimed_gaps(view, offsets.end);
+        let newest = Offset(end.0.saturating_sub(1)).max(offsets.start);
         let first = end_at(view, offsets.start)?;
         let last = end_at(view, newest)?.or_else(|| first.and_then(|_| before_gap(view, newest)));
         Ok(Ends {
@@ -95,6 +96,17 @@ fn end_at(view: &Arc<View>, offset: Offset) -> Result<Option<RecordSummary>, Log
         Some(Err(error)) if error.is_not_found() => Ok(None),
         Some(Err(error)) => Err(error),
     }
+}
+
+/// Where a log that ends at `end` would end without the gaps of promotions, which don't have the last record's time.
+fn before_untimed_gaps(view: &View, mut end: Offset) -> Offset {
+    let segments = view.segments();
+    while let Some(last) = end.0.checked_sub(1).and_then(|last| segments.holding(Offset(last)))
+        && last.pack.as_ref().is_some_and(|pack| pack.n_records == 0 && pack.last_timestamp_us == 0)
+    {
+        end = last.base;
+    }
+    end
 }
 
 /// The newest record of a log whose last offset, `newest`, is a gap. The head of the pack has that record's time, even

@@ -1,0 +1,325 @@
+//! `proglog promote`: makes a standby or a restored backup the successor of a lost site.
+
+mod report;
+
+use std::io::Write;
+use std::ops::Range;
+
+use clap::{Args, value_parser};
+
+use self::report::Report;
+use super::backup::make_files_private;
+use super::cluster::hints::start_line;
+use super::cluster::init;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::quoted;
+use crate::cli::system::{log_dir, unfinished_copy};
+use crate::cluster::{StoppedServer, parse_name};
+use crate::log::copies::promotion::{Gaps, Survey};
+use crate::log::copies::promotion_plan::{PromotionPlan, PromotionStage};
+use crate::log::fs::DirLock;
+use crate::log::{CatalogReader, Consent, LogEntry, LogError, LogName, LogReader, Offset};
+use crate::text::time::now_us;
+
+const DETAILS: &str = "\
+A copy lacks the newest records of its source. If new records got their offsets, a consumer that had
+read the lost ones would skip the new ones. So this command ends each partition with a gap, and moves
+the cursors at its end past that gap. Compacted topics and the default log get none. Open transactions
+are aborted, and no `backup` can continue the directory.
+
+Without --yes it prints the copy's time and its plan, and exits with 2. That works while `backup
+--follow` runs. If the command is interrupted, run it again: a directory is promoted only once, by its
+first plan. It never touches a bucket.
+
+With --output json, each log has a line with `copied_to`, its old end, and `next_offset`.
+
+Exit codes: 3 the copy is unfinished or damaged, or needs --accept-loss; 5 the directory is a node's,
+or has changed since its promotion; 6 it is in use.
+
+Examples:
+  proglog -d /var/lib/proglog promote                            show the plan
+  proglog -d /var/lib/proglog promote --yes                      for a standalone server
+  proglog -d /var/lib/proglog promote --yes --node-name log-d    for the first node of a new cluster
+  proglog -d /var/lib/proglog promote --yes --skip-offsets 0     if the copy lacks nothing";
+
+/// Make a standby or a restored backup the successor of a lost server or cluster
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct PromoteArgs {
+    /// Carry out the plan
+    #[arg(short, long)]
+    yes: bool,
+
+    /// Also make the directory the first node of a new cluster, with this name, as `cluster init` does
+    #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
+    node_name: Option<String>,
+
+    /// How many offsets each gap has: more than any partition may have lost
+    ///
+    /// The default covers an hour at 2,700 records a second. A larger gap delays Spark, whose maxOffsetsPerTrigger
+    /// counts offsets.
+    #[arg(long, value_name = "N", default_value = "10000000")]
+    #[arg(value_parser = value_parser!(u64).range(..1 << 60))]
+    skip_offsets: u64,
+
+    /// Leave a gap in this compacted topic, too, such as one that Flink reads; repeatable
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',', value_parser = LogName::parse_topic)]
+    gap_in: Vec<LogName>,
+
+    /// Leave no gap in this topic, such as Debezium's schema history; repeatable
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',', value_parser = LogName::parse_topic)]
+    no_gap_in: Vec<LogName>,
+
+    /// Promote the copy although logs have stalled or lack segments
+    #[arg(long)]
+    accept_loss: bool,
+}
+
+/// One run of the command.
+struct Promoter<'a> {
+    args: &'a PromoteArgs,
+    reader: &'a CatalogReader,
+    context: &'a Context,
+}
+
+pub(crate) fn run(
+    args: &PromoteArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let reader = &CatalogReader::open(&context.root)?;
+    if reader.is_of_named_log() {
+        let message = format!("{} holds only one named log", quoted(context.root.as_os_str()));
+        return Err(Failure::usage(message)
+            .hint("name the directory that has the folder logs/")
+            .into());
+    }
+    let default_log = LogReader::open(&context.root)?;
+    log_dir::check(&default_log, &context.root)?;
+    let promoter = Promoter { args, reader, context };
+    make_files_private();
+
+    if !args.yes {
+        promoter.preview(default_log.has_writer(), out)?;
+        let failure = Failure::usage("nothing was changed");
+        return Err(failure.hint("run the same command with --yes to carry out this plan").into());
+    }
+    if reader.check_standalone().is_err() && reader.promotion_stage().is_some() {
+        promoter.confirm_node(out)?;
+    } else {
+        promoter.promote(out)?;
+    }
+    Ok(Exit::Done)
+}
+
+impl Promoter<'_> {
+    fn gaps(&self) -> Gaps<'_> {
+        let PromoteArgs { skip_offsets, gap_in, no_gap_in, .. } = self.args;
+        Gaps { n_offsets: *skip_offsets, added: gap_in, spared: no_gap_in }
+    }
+
+    fn report<'a>(&'a self, plan: &'a PromotionPlan) -> Result<Report<'a>, LogError> {
+        let catalog = self.reader.load()?;
+        let as_of = self.reader.as_of();
+        Ok(Report { plan, catalog, as_of, gaps: self.gaps(), context: self.context })
+    }
+
+    fn preview(&self, has_writer: bool, out: &mut impl Write) -> anyhow::Result<()> {
+        if let Some(stage) = self.reader.promotion_stage() {
+            let plan = self.repeated_plan(stage, out)?;
+            return Ok(self.report(&plan)?.print(out)?);
+        }
+
+        self.reader.check_standalone().map_err(|error| explain(&error))?;
+        match self.check_finished() {
+            // A running backup marks its copy for moments, and may well finish it.
+            Err(failure) if has_writer => tracing::warn!("for now, {}", failure.message),
+            checked => checked?,
+        }
+        let Survey { plan, short } = self.survey()?;
+        let report = self.report(&plan)?;
+        report.print(out)?;
+        report.warn_of_losses(&short, self.args.accept_loss);
+        Ok(())
+    }
+
+    fn promote(&self, out: &mut impl Write) -> anyhow::Result<()> {
+        if self.args.accept_loss {
+            self.mark_missing_as_lost()?;
+        }
+
+        let lock = self.lock()?;
+        let plan = match self.reader.promotion_stage() {
+            Some(stage) => self.repeated_plan(stage, out)?,
+            None => self.begin()?,
+        };
+        let finished = self.reader.finish_promotion(&plan, now_us());
+        finished.map_err(|error| self.advise_repeating(&error))?;
+        let report = self.report(&plan)?;
+        report.print(out)?;
+        report.warn_of_losses(&[], true);
+
+        let dir = quoted(self.context.root.as_os_str());
+        let Some(name) = &self.args.node_name else {
+            self.context.note(&format!(
+                "{dir} is promoted, and `proglog -d {dir} serve` serves it; add your other flags, such as --kafka-addr"
+            ));
+            return Ok(());
+        };
+        if let Some(quarantine) = self.reader.quarantine_unlisted()? {
+            tracing::warn!(
+                "a node can't keep the copies that the backup had set aside, so they are now in {}",
+                quoted(quarantine.as_os_str())
+            );
+        }
+        // The report has shown the copy's time, which the conversion would repeat.
+        self.reader.take_as_of()?;
+        drop(lock);
+        init::run_for(name, self.context, out).map(drop)
+    }
+
+    fn lock(&self) -> Result<DirLock, Failure> {
+        self.reader.lock().map_err(|error| explain(&error))
+    }
+
+    /// Fails if the copy is unfinished, as a whole or in one topic.
+    fn check_finished(&self) -> Result<(), Failure> {
+        let dir = &self.context.root;
+        log_dir::check_complete(dir)?;
+        self.reader.load()?.logs().try_for_each(|log| unfinished_copy::check(self.reader, dir, log))
+    }
+
+    /// Checks the topics of the flags, and makes a plan.
+    fn survey(&self) -> Result<Survey, Failure> {
+        let PromoteArgs { gap_in, no_gap_in, .. } = self.args;
+        if let Some(topic) = gap_in.iter().find(|topic| no_gap_in.contains(topic)) {
+            return Err(Failure::usage(format!("--gap-in and --no-gap-in both name {topic}")));
+        }
+        if gap_in.iter().any(LogName::is_default) {
+            let message =
+                "the default log can't get a gap, because its clients expect dense offsets";
+            return Err(Failure::usage(message));
+        }
+
+        let catalog = self.reader.load()?;
+        let is_missing = |topic: &&LogName| catalog.logs_of_topic(topic).next().is_none();
+        if let Some(topic) = gap_in.iter().chain(no_gap_in).find(is_missing) {
+            let message = format!("the copy has no topic `{topic}`");
+            let failure = Failure::new(Exit::Precondition, "no_such_topic", message);
+            return Err(failure.hint("`proglog topics list` shows its topics"));
+        }
+        Ok(self.reader.survey(self.gaps())?)
+    }
+
+    /// Repairs the logs that lack segments, so that they reach their known ends again.
+    fn mark_missing_as_lost(&self) -> Result<(), Failure> {
+        let lock = self.lock()?;
+        if self.reader.promotion_stage().is_some() {
+            return Ok(());
+        }
+        self.check_finished()?;
+        let Survey { short, .. } = self.survey()?;
+        // A repair of the default log takes that lock itself.
+        drop(lock);
+
+        for (log, missing) in &short {
+            tracing::warn!("{}", report::shortfall(log, missing));
+            let (repaired, _) = self.reader.repair(log, Consent::AcceptLoss, None)?;
+            for step in repaired.done.iter().filter(|step| step.loses_data()) {
+                tracing::warn!("repaired {}: {}", log.name, step.describe());
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks a copy that nobody has begun to promote, and stores its plan.
+    fn begin(&self) -> Result<PromotionPlan, Failure> {
+        self.check_finished()?;
+        let Survey { plan, short } = self.survey()?;
+        if !self.args.accept_loss {
+            self.check_whole(&plan, &short)?;
+        }
+        self.reader.begin_promotion(&plan)?;
+        Ok(plan)
+    }
+
+    fn check_whole(
+        &self,
+        plan: &PromotionPlan,
+        short: &[(LogEntry, Range<Offset>)],
+    ) -> Result<(), Failure> {
+        let losses = self.report(plan)?.losses(short);
+        if losses.is_empty() {
+            return Ok(());
+        }
+        let message = format!("nothing was changed, because {}", losses.join("; and "));
+        Err(Failure::new(Exit::Damaged, "incomplete_copy", message).hint(
+            "promote a better copy if you have one, or add --accept-loss to go on without those records",
+        ))
+    }
+
+    /// The plan of an earlier run. Fails if the directory was used since, because it would then need new gaps.
+    fn repeated_plan(
+        &self,
+        stage: PromotionStage,
+        out: &mut impl Write,
+    ) -> anyhow::Result<PromotionPlan> {
+        let plan = self.reader.stored_plan(stage)?;
+        let dir = quoted(self.context.root.as_os_str());
+        if stage == PromotionStage::Begun {
+            self.context.note(&format!("the promotion of {dir} has begun already, with this plan"));
+            return Ok(plan);
+        }
+        let Some(log) = self.reader.find_changed_since(&plan)? else {
+            self.context.note(&format!("{dir} was promoted already, with this plan"));
+            return Ok(plan);
+        };
+
+        self.report(&plan)?.print_logs(out)?;
+        let message = format!("{dir} was promoted with this plan, and log {log} has changed since");
+        let hint = format!(
+            "a directory is promoted only once. For new gaps, promote a copy: `proglog -d NEW_DIR restore {dir}` \
+             makes one"
+        );
+        Err(Failure::new(Exit::Precondition, "promoted", message).hint(hint).into())
+    }
+
+    /// Repeats the result of a run that has made the directory a node.
+    fn confirm_node(&self, out: &mut impl Write) -> anyhow::Result<()> {
+        let dir = &self.context.root;
+        let node = StoppedServer::inspect(dir).map_err(|error| explain(&error))?;
+        let plan = self.repeated_plan(PromotionStage::Finished, out)?;
+        let name = node.membership.server.map(|server| server.name).unwrap_or_default();
+        if self.args.node_name.as_ref() != Some(&name) {
+            let message = format!("{} has become the node {name}", quoted(dir.as_os_str()));
+            let failure = Failure::new(Exit::Precondition, "cluster_member", message);
+            return Err(failure.hint(start_line(dir, &name)).into());
+        }
+        self.report(&plan)?.print(out)?;
+        self.context.note(&start_line(dir, &name));
+        Ok(())
+    }
+
+    fn advise_repeating(&self, error: &LogError) -> Failure {
+        Failure::from(error).hint(format!(
+            "the promotion of {} hasn't finished: remove the cause, and run the same `promote` again",
+            quoted(self.context.root.as_os_str())
+        ))
+    }
+}
+
+fn explain(error: &LogError) -> Failure {
+    let hint = match error {
+        LogError::InUse { .. } => {
+            "stop the `backup --follow` or the server that uses it, and keep its service from starting again"
+        }
+        LogError::ClusterMember { .. } => {
+            "promote a backup of the cluster instead. If only this node is left, `proglog cluster recover` makes it a \
+             cluster of its own"
+        }
+        _ => return Failure::from(error),
+    };
+    Failure::from(error).hint(hint)
+}

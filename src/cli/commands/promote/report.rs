@@ -1,0 +1,195 @@
+//! What `promote` prints: the copy's time, the plan, and what the operator has to know or do.
+
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+use std::ops::Range;
+use std::sync::Arc;
+
+use serde_json::json;
+
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::copy_time;
+use crate::cli::reporting::output::{print_json, print_table};
+use crate::log::copies::backup::as_of::AsOf;
+use crate::log::copies::promotion::Gaps;
+use crate::log::copies::promotion_plan::{PlannedLog, PromotionPlan};
+use crate::log::{Catalog, LogEntry, LogName, Offset};
+use crate::text::time::{display_time, format_rfc3339, now_us};
+use crate::text::words::{counted, named_up_to, offset_range};
+
+/// How many topics or logs a sentence names.
+const MAX_NAMED: usize = 20;
+
+/// The age up to which the default gap is meant to cover the lost records.
+const HOUR_US: u64 = 3_600_000_000;
+
+pub(super) struct Report<'a> {
+    pub(super) plan: &'a PromotionPlan,
+    pub(super) catalog: Arc<Catalog>,
+    pub(super) as_of: Option<AsOf>,
+    /// What the flags of this run ask for. A stored plan may differ.
+    pub(super) gaps: Gaps<'a>,
+    pub(super) context: &'a Context,
+}
+
+/// `topic a`, or `topics a and b`. `None` without logs.
+fn topics_of<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> Option<String> {
+    let topics = BTreeSet::from_iter(logs.into_iter().map(LogName::topic));
+    named_up_to("topic", &Vec::from_iter(topics), MAX_NAMED)
+}
+
+pub(super) fn shortfall(log: &LogEntry, missing: &Range<Offset>) -> String {
+    format!("the copy of {} has lost {}", log.name, offset_range(missing))
+}
+
+impl Report<'_> {
+    pub(super) fn print(&self, out: &mut impl Write) -> io::Result<()> {
+        let as_of = self.as_of.clone().unwrap_or_default();
+        if self.context.is_json() {
+            let names =
+                |logs: &BTreeSet<LogName>| Vec::from_iter(logs.iter().map(LogName::to_string));
+            let document = json!({
+                "as_of": as_of.time_us.and_then(format_rfc3339),
+                "stalled": names(&as_of.stalled),
+                "excluded": names(&as_of.excluded),
+                "deleted": names(&as_of.deleted),
+            });
+            print_json(out, &document)?;
+        } else {
+            writeln!(out, "the copy is {}", copy_time::describe(&as_of, now_us()))?;
+        }
+        self.print_logs(out)?;
+
+        self.note_content(&as_of);
+        self.note_gaps(&as_of);
+        self.context.note(
+            "delete the local state of each Kafka Streams application before it starts, or it keeps lost values",
+        );
+        if as_of.has_stored_access {
+            tracing::warn!(
+                "the source's stored users and ACL rules aren't in the copy: once the server runs, restore the rules \
+                 with `proglog acl import`, and set the passwords again"
+            );
+        }
+        Ok(())
+    }
+
+    pub(super) fn print_logs(&self, out: &mut impl Write) -> io::Result<()> {
+        if self.context.is_json() {
+            return self.plan.logs.iter().try_for_each(|log| {
+                let document = json!({
+                    "log": log.name.as_str(),
+                    "copied_to": log.copied_to.0,
+                    "next_offset": log.next_offset.0,
+                });
+                print_json(out, &document)
+            });
+        }
+        let is_unused = |log: &PlannedLog| log.name.is_default() && log.copied_to == Offset(0);
+        let rows = self.plan.logs.iter().filter(|log| !is_unused(log)).map(|log| {
+            [log.name.to_string(), log.copied_to.to_string(), log.next_offset.to_string()]
+        });
+        print_table(out, ["LOG", " COPIED TO", " NEXT OFFSET"], rows)
+    }
+
+    /// Says how the new site differs from the old one.
+    fn note_content(&self, as_of: &AsOf) {
+        self.context.note(
+            "a promotion ends the backup: it aborts open transactions, and no `backup` can continue this directory",
+        );
+        if let Some(only) = &as_of.only {
+            tracing::warn!(
+                "the backup was made with --log {only}, so it lacks the source's other topics"
+            );
+        }
+        if let Some(topics) = topics_of(&as_of.excluded) {
+            tracing::warn!("the backup has excluded {topics}");
+        }
+        let returning = as_of.deleted.iter().filter(|log| self.catalog.get(log).is_ok());
+        if let Some(topics) = topics_of(returning) {
+            tracing::warn!(
+                "the promotion brings back {topics}, which the source had deleted; `proglog topics delete` removes \
+                 a topic again"
+            );
+        }
+    }
+
+    /// Says where new records may get the offsets of lost ones, and what a gap can break.
+    fn note_gaps(&self, as_of: &AsOf) {
+        let entries = self.plan.logs.iter().filter_map(|planned| {
+            Some((planned, self.catalog.find(&planned.name, Some(planned.id)).ok()?))
+        });
+        if entries
+            .clone()
+            .any(|(planned, log)| planned.n_skipped() != self.gaps.n_offsets_after(log))
+        {
+            tracing::warn!(
+                "the flags ask for other gaps than the stored plan has, and have no effect"
+            );
+        }
+
+        let Some(n_skipped @ 1..) = self.plan.logs.iter().map(PlannedLog::n_skipped).max() else {
+            return self.context.note(
+                "no log gets a gap, so if the copy lacks records, new ones reuse their offsets",
+            );
+        };
+        let doubt = match as_of.time_us {
+            None => Some("the copy's time is unknown"),
+            Some(time_us) if now_us().saturating_sub(time_us) > HOUR_US => {
+                Some("the copy is over an hour old")
+            }
+            Some(_) => None,
+        };
+        if let Some(doubt) = doubt {
+            tracing::warn!(
+                "{doubt}: --skip-offsets has to exceed what any partition has lost, and covers {}",
+                counted(n_skipped, "record")
+            );
+        }
+
+        let compacted =
+            entries.filter(|(planned, log)| planned.n_skipped() == 0 && log.settings.compact);
+        if let Some(topics) = topics_of(compacted.map(|(planned, _)| &planned.name)) {
+            self.context.note(&format!(
+                "there is no gap in the compacted {topics}; --gap-in is for one whose consumers store their own \
+                 offsets, as Flink does"
+            ));
+        }
+        self.context.note(
+            "Debezium can't read a schema history that ends in a gap: use --no-gap-in for that topic, or append {} \
+             to it",
+        );
+        self.context.note(
+            "if this copy is from before an earlier promotion, it reuses that one's offsets unless its gaps are larger",
+        );
+    }
+
+    /// The reasons for which the promotion needs `--accept-loss`.
+    pub(super) fn losses(&self, short: &[(LogEntry, Range<Offset>)]) -> Vec<String> {
+        let mut losses = Vec::new();
+        if let Some(as_of) = &self.as_of {
+            let stalled = Vec::from_iter(as_of.stalled.iter().map(LogName::as_str));
+            let time =
+                |time_us: Option<u64>| time_us.map_or("an unknown time".into(), display_time);
+            losses.extend(named_up_to("log", &stalled, MAX_NAMED).map(|logs| {
+                format!(
+                    "the copy of {logs} has stalled, and may lack all records since {} (the other logs are as of {})",
+                    time(as_of.time_us),
+                    time(as_of.last_pass_us)
+                )
+            }));
+        }
+        losses.extend(short.iter().take(MAX_NAMED).map(|(log, missing)| shortfall(log, missing)));
+        if short.len() > MAX_NAMED {
+            losses.push(format!("{} more logs have lost records", short.len() - MAX_NAMED));
+        }
+        losses
+    }
+
+    pub(super) fn warn_of_losses(&self, short: &[(LogEntry, Range<Offset>)], is_accepted: bool) {
+        let advice = if is_accepted { "" } else { ", so the promotion needs --accept-loss" };
+        for loss in self.losses(short) {
+            tracing::warn!("{loss}{advice}");
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Promotes a copy: makes it the successor of its lost source, whose newest offsets it must not give out again.
+//!
+//! Invariants, also after a power cut
+//! - The stored plan is the first change. It marks the directory as incomplete until the last one, so no version
+//!   serves a directory in which only some logs have their gaps.
+//! - Each step can be repeated, and follows the stored plan. So a log gets one gap.
+//! - No cursor points beyond its log: all gaps are durable before the catalog is written.
+
+use std::ops::Range;
+use std::path::PathBuf;
+
+use super::backup::kept_ids::KeptIds;
+use super::promotion_plan::{PlannedLog, PromotionPlan, has_promoted_file, promoted_path};
+use super::restore::chunk::MAX_END;
+use crate::log::base::system::dir::BACKUP_ID_FILE;
+use crate::log::base::types::{CorruptReason, LogConfig, LogError, LogId, LogName, Offset};
+use crate::log::catalog::{Catalog, Cursor, LogEntry};
+use crate::log::checking::quarantine::Quarantine;
+use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
+use crate::log::handles::reader::LogReader;
+use crate::log::log::Log;
+
+/// Which logs get a gap, and how wide it is.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Gaps<'a> {
+    pub(crate) n_offsets: u64,
+    /// The topics that get a gap although they are compacted.
+    pub(crate) added: &'a [LogName],
+    /// The topics that get none.
+    pub(crate) spared: &'a [LogName],
+}
+
+impl Gaps<'_> {
+    /// The clients of the default log expect dense offsets. And Kafka Streams, which finds its checkpoint within the
+    /// gap of a changelog, would trust a local state that has lost updates.
+    pub(crate) fn n_offsets_after(&self, log: &LogEntry) -> u64 {
+        let is_in = |topics: &[LogName]| topics.iter().any(|topic| topic.covers(&log.name));
+        let has_none = log.name.is_default()
+            || is_in(self.spared)
+            || log.settings.compact && !is_in(self.added);
+        if has_none { 0 } else { self.n_offsets }
+    }
+}
+
+/// A plan, and what the copy has lost since it was made.
+#[derive(Debug, Default)]
+pub(crate) struct Survey {
+    pub(crate) plan: PromotionPlan,
+    /// The logs that lack segments, each with the first offsets that are missing.
+    pub(crate) short: Vec<(LogEntry, Range<Offset>)>,
+}
+
+/// A log that ends among its deleted offsets continues after them.
+fn end_of(entry: &LogEntry, log: &LogReader) -> Offset {
+    log.append_offset().max(entry.deleted_to)
+}
+
+/// The first offsets whose segments a log lacks. Any other damage is an error.
+fn find_missing(log: &LogReader) -> Result<Option<Range<Offset>>, LogError> {
+    let mut missing = log.lost_start()?;
+    for damage in log.recovery().damage {
+        let CorruptReason::Missing { next } = damage.reason else { return Err(damage.into()) };
+        missing.get_or_insert(damage.offset..next);
+    }
+    Ok(missing)
+}
+
+impl CatalogReader {
+    /// Plans a promotion, and changes nothing. This also works while a backup writes to the directory.
+    pub(crate) fn survey(&self, gaps: Gaps<'_>) -> Result<Survey, LogError> {
+        let is_backup = self.is_backup();
+        let mut survey = Survey::default();
+        for entry in self.load()?.logs() {
+            let log = match self.read(entry) {
+                // The backup has pruned the log meanwhile.
+                Err(_) if self.load()?.find(&entry.name, Some(entry.id)).is_err() => continue,
+                read => read?,
+            };
+            let copied_to = end_of(entry, &log);
+
+            // A backup stores no cursor beyond the end of its log, but a server may.
+            let read_to = entry.cursors().map(|cursor| cursor.offset).max().unwrap_or_default();
+            let before_cursor = (is_backup && read_to > copied_to).then_some(copied_to..read_to);
+            let missing = find_missing(&log)?.or(before_cursor);
+            survey.short.extend(missing.map(|missing| (entry.clone(), missing)));
+
+            let n_skipped = gaps.n_offsets_after(entry);
+            if n_skipped > MAX_END.since(copied_to) {
+                return Err(LogError::NoOffsetsLeft { next: copied_to });
+            }
+            survey.plan.logs.push(PlannedLog {
+                name: entry.name.clone(),
+                id: entry.id,
+                copied_to,
+                next_offset: copied_to.plus(n_skipped),
+            });
+        }
+        Ok(survey)
+    }
+
+    /// Stores a plan, after which the promotion has to be finished. The caller holds the directory's lock.
+    pub(crate) fn begin_promotion(&self, plan: &PromotionPlan) -> Result<(), LogError> {
+        // No repair accepts a half-promoted directory, so each log has to prove now that it can be written. And a
+        // killed backup, or another tool, may have left the records unsynced on which the plan counts.
+        for entry in self.load()?.logs() {
+            if entry.name.is_default() {
+                let log = self.read(entry)?;
+                log.sync_before(log.append_offset())?;
+            } else {
+                let log = self.open_intact(entry)?;
+                log.close()?;
+                log.sync_all_files()?;
+            }
+        }
+        self.file.make_durable()?;
+
+        let root = &self.file.folder.root;
+        plan.save(root, &root.incomplete_path())
+    }
+
+    /// Carries out the stored plan, or the rest of it. The caller holds the directory's lock.
+    pub(crate) fn finish_promotion(
+        &self,
+        plan: &PromotionPlan,
+        now_us: u64,
+    ) -> Result<(), LogError> {
+        let folder = &self.file.folder;
+        // A killed run may have stored the plan without syncing its name.
+        folder.root.sync()?;
+
+        if !has_promoted_file(folder) {
+            self.settle_backup()?;
+            self.append_gaps(plan)?;
+            self.file.update(|catalog| hand_over(catalog, plan, now_us))?;
+            folder.root.remove_if_there(&folder.root.path.join(BACKUP_ID_FILE))?;
+            folder.root.sync()?;
+        }
+
+        // A rename from one folder to another might not be atomic, so the plan is written again.
+        plan.save(&folder.dir, &promoted_path(folder))?;
+        folder.root.mark_complete()
+    }
+
+    fn append_gaps(&self, plan: &PromotionPlan) -> Result<(), LogError> {
+        let catalog = self.load()?;
+        for planned in plan.logs.iter().filter(|log| log.n_skipped() > 0) {
+            // Somebody may have deleted the topic since an earlier run.
+            let Ok(entry) = catalog.find(&planned.name, Some(planned.id)) else { continue };
+            let log = self.open_intact(entry)?;
+            log.keep_bounds();
+            log.skip_to(planned.next_offset)?;
+            log.close()?;
+            // A killed run may have added the gap without syncing its name.
+            log.dir().sync()?;
+        }
+        Ok(())
+    }
+
+    fn open_intact(&self, entry: &LogEntry) -> Result<Log, LogError> {
+        let dir = existing_dir(&self.file.folder, entry)?;
+        let config = entry.settings.apply_to(&LogConfig::default());
+        let log = Log::open_listed(dir.fs, &dir.path, config, Some((&self.shared, entry)))?;
+        log.refusal().map_or(Ok(log), Err)
+    }
+
+    /// Finds a log that isn't as a finished promotion has left it: it has another end, or was created or deleted.
+    pub(crate) fn find_changed_since(
+        &self,
+        plan: &PromotionPlan,
+    ) -> Result<Option<LogName>, LogError> {
+        let catalog = self.load()?;
+        for planned in &plan.logs {
+            let entry = catalog.find(&planned.name, Some(planned.id)).ok();
+            let end = entry.map(|entry| self.read(entry).map(|log| end_of(entry, &log)));
+            if end.transpose()? != Some(planned.next_offset) {
+                return Ok(Some(planned.name.clone()));
+            }
+        }
+        let is_new = |log: &&LogEntry| {
+            plan.logs.binary_search_by(|planned| planned.name.cmp(&log.name)).is_err()
+        };
+        Ok(catalog.logs().find(is_new).map(|log| log.name.clone()))
+    }
+
+    /// Moves the folders that the catalog doesn't list to a new quarantine, since a node would remove them. Returns
+    /// that quarantine, if there were any. The caller holds the directory's lock.
+    pub(crate) fn quarantine_unlisted(&self) -> Result<Option<PathBuf>, LogError> {
+        let unlisted = self.unlisted()?;
+        if unlisted.is_empty() {
+            return Ok(None);
+        }
+        let folder = &self.file.folder;
+        let quarantine = Quarantine::create(&folder.root, None)?;
+        unlisted.iter().try_for_each(|path| quarantine.take(path))?;
+        folder.dir.sync()?;
+        Ok(Some(quarantine.into_path()))
+    }
+}
+
+/// Changes the catalog as a restore would, and moves the cursors at the logs' ends past the gaps.
+fn hand_over(catalog: &mut Catalog, plan: &PromotionPlan, now_us: u64) {
+    let copied = catalog.clone();
+    for planned in &plan.logs {
+        let Ok(entry) = copied.find(&planned.name, Some(planned.id)) else { continue };
+        for cursor in entry.cursors() {
+            let is_at_end = cursor.offset >= planned.copied_to;
+            let offset = if is_at_end { planned.next_offset } else { cursor.offset };
+            // A copy's groups have no members, so their offsets could expire before the consumers are back.
+            let updated_us = if cursor.is_group { now_us } else { cursor.updated_us };
+            catalog.put_cursor(&entry.name, Cursor { offset, updated_us, ..cursor.clone() });
+        }
+    }
+
+    // In a snapshot of a server's own directory, the ids still have their transactions, which that server ends.
+    if !copied.has_own_transactional_ids() {
+        KeptIds::of(&copied).renewed(now_us).put_into(catalog);
+    }
+    catalog.cluster_id = Some(LogId::random().0);
+}

@@ -1,0 +1,264 @@
+//! `promote`: a copy takes over from its lost source. Power cuts are in `src/backup/tests/promotion.rs`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+
+use proglog::log::{CatalogReader, LogName};
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::cli::logs::assert_fails;
+use crate::cli::support::{Place, RunOutput};
+
+const GAP: u64 = 10_000_000;
+
+/// A source with the topics `orders` and `state`, and its backup in the folder `copy`.
+struct Sites {
+    place: Place,
+}
+
+impl Sites {
+    fn new() -> Sites {
+        let place = Place::new();
+        place.run("topics create orders --segment-bytes 1KiB").success();
+        place.run("topics create state --compact --partitions 2").success();
+        let sites = Sites { place };
+        sites.append("--topic orders", "old", 3);
+        sites.append("--topic state --partition 0 --key k", "old", 2);
+        sites.append("--log @default", "old", 1);
+        sites.back_up("").success();
+        sites
+    }
+
+    /// Appends records of which two fill a segment of `orders`.
+    fn append(&self, flags: &str, word: &str, n_records: usize) {
+        let lines = format!("{word:400}\n").repeat(n_records);
+        let words = format!("append --batch-records 1 --fsync never {flags}");
+        self.place.run_with(&words, lines.as_bytes()).success();
+    }
+
+    fn back_up(&self, flags: &str) -> RunOutput {
+        self.place.run(format!("backup copy {flags}").trim_end())
+    }
+
+    fn in_copy(&self, words: &str) -> RunOutput {
+        self.place.run_bare(&format!("-d copy {words}"))
+    }
+
+    /// Runs a command that has to succeed, and returns its notes and warnings.
+    fn notes(&self, words: &str) -> String {
+        let output = self.in_copy(words);
+        assert_eq!(output.exit, Some(0), "{}", output.stderr);
+        output.stderr
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.place.log().with_file_name(name)
+    }
+
+    /// The ends of the default log, `orders`, and both partitions of `state`.
+    fn ends(&self) -> Vec<u64> {
+        let reader = CatalogReader::open(&self.path("copy")).expect("a directory");
+        let catalog = reader.load().expect("a catalog");
+        catalog.logs().map(|log| reader.read(log).expect("a log").append_offset().0).collect()
+    }
+
+    fn folder_of_orders(&self) -> PathBuf {
+        let reader = CatalogReader::open(&self.path("copy")).expect("a directory");
+        let name = LogName::new("orders").expect("a name");
+        reader.path_of(reader.load().expect("a catalog").get(&name).expect("a log"))
+    }
+}
+
+fn documents(output: RunOutput) -> Vec<Value> {
+    output.success().lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+}
+
+#[test]
+fn a_promotion_leaves_a_gap_and_moves_only_the_cursors_at_the_end() {
+    let sites = Sites::new();
+    sites.place.run("--log orders cursors set behind 2").success();
+    sites.place.run("--log orders cursors set level 3").success();
+    sites.back_up("").success();
+    let newest = || {
+        let info = documents(sites.in_copy("--log orders info --output json")).remove(0);
+        info["last_time"].as_str().expect("the time of the last record").to_owned()
+    };
+    let before = newest();
+
+    let told = documents(sites.in_copy("promote --yes --output json"));
+    let orders = told.iter().find(|line| line["log"] == "orders").expect("a line");
+    assert!(orders["copied_to"] == 3 && orders["next_offset"] == 3 + GAP, "{orders}");
+    assert_eq!(sites.ends(), [1, 3 + GAP, 2, 0]);
+    assert_eq!(newest(), before);
+
+    let cursors = documents(sites.in_copy("--log orders cursors list --output json"));
+    let offsets = Vec::from_iter(cursors.iter().map(|cursor| cursor["offset"].as_u64()));
+    assert_eq!(offsets, [Some(2), Some(3 + GAP)], "CURSORS");
+    assert!(!sites.path("copy/backup-id").exists());
+    sites.in_copy("verify --all").success();
+}
+
+#[test]
+fn flags_choose_the_topics_with_a_gap_and_its_width() {
+    let sites = Sites::new();
+    let of_one_log = format!("-d {} promote --yes", sites.folder_of_orders().display());
+    assert_fails(sites.place.run_bare(&of_one_log), 2, "only one named log");
+    for (flags, exit, words) in [
+        ("--gap-in typo", 5, "no topic `typo`"),
+        ("--no-gap-in typo", 5, "no topic `typo`"),
+        ("--gap-in @default", 2, "dense offsets"),
+        ("--gap-in state --no-gap-in state", 2, "both name state"),
+    ] {
+        assert_fails(sites.in_copy(&format!("promote --yes {flags}")), exit, words);
+    }
+    sites.in_copy("promote --yes --gap-in state --no-gap-in orders --skip-offsets 500").success();
+    assert_eq!(sites.ends(), [1, 3, 502, 500]);
+}
+
+#[test]
+fn a_preview_changes_nothing_and_names_what_the_new_site_will_lack_or_get_back() {
+    let sites = Sites::new();
+    sites.place.run("topics create debug").success();
+    sites.place.run("topics delete state --yes").success();
+    sites.back_up("--exclude debug").success();
+
+    let preview = sites.in_copy("promote");
+    assert!(preview.stdout.starts_with("the copy is as of 2"), "{}", preview.stdout);
+    for words in ["excluded topic debug", "brings back topic state", "Streams", "Debezium"] {
+        assert!(preview.stderr.contains(words), "{words}: {}", preview.stderr);
+    }
+    assert_fails(preview, 2, "--yes");
+    assert_eq!(sites.ends(), [1, 3, 2, 0]);
+    sites.back_up("").success();
+}
+
+#[test]
+fn a_stalled_log_needs_consent_and_an_unfinished_copy_is_rejected() {
+    let sites = Sites::new();
+    sites.back_up("--exclude orders").success();
+    assert_fails(sites.in_copy("promote"), 2, "needs --accept-loss");
+    assert_fails(sites.in_copy("promote --yes"), 3, "log orders has stalled");
+
+    fs::write(sites.path("copy/incomplete"), "").expect("written");
+    assert_fails(sites.in_copy("promote --yes --accept-loss"), 3, "hasn't finished");
+    assert_eq!(sites.ends(), [1, 3, 2, 0]);
+
+    sites.in_copy("repair --yes --accept-loss").success();
+    assert!(sites.notes("promote --yes --accept-loss").contains("log orders has stalled"));
+    assert_eq!(sites.ends(), [1, 3 + GAP, 2, 0]);
+}
+
+#[test]
+fn a_copy_without_its_last_segment_needs_consent_and_reuses_none_of_its_offsets() {
+    let sites = Sites::new();
+    sites.place.run("--log orders cursors set level 3").success();
+    sites.back_up("").success();
+    for name in ["2.store", "2.index"] {
+        fs::remove_file(sites.folder_of_orders().join(name)).expect("removed");
+    }
+
+    assert_fails(sites.in_copy("promote --yes"), 3, "orders has lost offset 2");
+    assert!(sites.notes("promote --yes --accept-loss").contains("orders has lost offset 2"));
+    assert!(sites.ends()[1] > GAP);
+    sites.in_copy("verify --all").success();
+}
+
+#[test]
+fn a_damaged_copy_is_rejected_while_it_can_still_be_repaired() {
+    let sites = Sites::new();
+    fs::remove_file(sites.folder_of_orders().join("0.store")).expect("removed");
+    assert_eq!(sites.in_copy("promote --yes").exit, Some(3));
+    sites.in_copy("repair --yes --accept-loss --topic orders").success();
+    sites.in_copy("promote --yes").success();
+}
+
+#[test]
+fn a_half_promoted_directory_accepts_only_the_rest_of_its_plan() {
+    let sites = Sites::new();
+    sites.in_copy("promote --yes").success();
+    fs::rename(sites.path("copy/logs/promoted"), sites.path("copy/incomplete")).expect("renamed");
+
+    assert_fails(sites.back_up(""), 5, "promote");
+    for words in ["restore log", "repair --yes --accept-loss", "append", "serve", "verify"] {
+        assert_fails(sites.in_copy(words), 3, "run the same `promote` again");
+    }
+    let notes = sites.notes("promote --yes --skip-offsets 7");
+    assert_eq!(sites.ends(), [1, 3 + GAP, 2, 0], "ANEW");
+    assert!(notes.contains("have no effect"), "{notes}");
+    sites.in_copy("verify --all").success();
+}
+
+#[test]
+fn a_directory_is_promoted_once_and_its_own_copy_again() {
+    let sites = Sites::new();
+    sites.in_copy("promote --yes").success();
+    assert!(sites.notes("promote --yes").contains("was promoted already"));
+    assert_fails(sites.back_up("--prune"), 5, "was promoted");
+
+    let mut append =
+        sites.place.bare_command(["-d", "copy", "append", "--topic", "orders", "line"]);
+    sites.place.write("line", "new\n", 0o600);
+    RunOutput::of(append.output().expect("proglog runs")).success();
+    assert_fails(sites.in_copy("promote --yes"), 5, "log orders has changed since");
+    assert_eq!(sites.ends(), [1, 4 + GAP, 2, 0]);
+
+    fs::rename(sites.path("copy"), sites.path("site")).expect("renamed");
+    sites.in_copy("restore site").success();
+    sites.in_copy("promote --yes").success();
+    assert_eq!(sites.ends(), [1, 4 + 2 * GAP, 2, 0]);
+}
+
+#[test]
+fn a_directory_in_use_shows_its_plan_and_a_node_or_a_missing_one_is_rejected() {
+    let place = Place::new();
+    assert_fails(place.run("promote --yes"), 1, "no such directory");
+    assert!(!place.log().exists());
+
+    let server = place.serve();
+    assert_fails(place.run("promote"), 2, "--yes");
+    assert_fails(place.run("promote --yes"), 6, "stop the `backup --follow`");
+    server.stop(Signal::TERM);
+
+    place.run("cluster init --node-name a").success();
+    for words in ["promote", "promote --yes"] {
+        assert_fails(place.run(words), 5, "promote a backup of the cluster");
+    }
+}
+
+#[test]
+fn a_node_is_made_once_and_the_copies_that_were_set_aside_are_kept() {
+    let sites = Sites::new();
+    let set_aside = sites.folder_of_orders();
+    sites.place.run("topics delete orders --yes").success();
+    sites.place.run("topics create orders").success();
+    sites.back_up("").success();
+
+    assert!(sites.notes("promote --yes --node-name a").contains("copy.quarantine/1"));
+    let kept = sites.path("copy.quarantine/1").join(set_aside.file_name().expect("a name"));
+    let records = sites.place.run_bare(&format!("-d {} read", kept.display())).success();
+    assert_eq!(records.lines().count(), 3);
+
+    sites.in_copy("promote --yes --node-name a").success();
+    for words in ["promote --yes --node-name b", "promote --yes"] {
+        assert_fails(sites.in_copy(words), 5, "has become the node a");
+    }
+    assert_eq!(sites.ends(), [1, GAP, 2, 0]);
+}
+
+#[test]
+fn an_older_backup_marks_a_removed_gap_without_a_tombstone_for_each_offset() {
+    let sites = Sites::new();
+    sites.place.run("promote --yes").success();
+    sites.append("--topic orders", "new", 1);
+    sites.place.run(&format!("--log orders truncate --before {}", 3 + GAP)).success();
+
+    assert_fails(sites.back_up(""), 4, "--accept-loss");
+    sites.back_up("--accept-loss").success();
+    assert_eq!(sites.ends()[1], 4 + GAP);
+    let files = sites.folder_of_orders().read_dir().expect("a folder").flatten();
+    let sizes =
+        BTreeMap::from_iter(files.map(|it| (it.path(), it.metadata().expect("a file").len())));
+    assert!(sizes.values().sum::<u64>() < 1 << 20, "{sizes:?}");
+}
