@@ -445,8 +445,9 @@ mod tests {
                 // A variable mustn't widen or narrow an ACL rule.
                 let describes_rule = ["add", "remove", "list"].contains(&command.get_name())
                     && command.get_arguments().any(|arg| arg.get_long() == Some("kafka"))
-                    && ["topic", "transactional-id", "operation", "host", "principal"]
-                        .contains(&long);
+                    && (["topic", "transactional-id", "operation", "host", "principal"]
+                        .contains(&long)
+                        || long == "resource-pattern-type");
                 // `--sort` has none, since topics and groups are sorted by different columns.
                 // Nor has `backup --kafka`, which mustn't give the other backups of a machine another source.
                 // A variable mustn't make `read` move a group.

@@ -47,6 +47,9 @@ Examples:
   proglog users add alice --users-file users --password-file alice.password
   printenv NEW_PASSWORD | proglog users add alice --users-file users";
 
+const USER_HELP: &str =
+    "Log in as this user, with the password from PROGLOG_PASSWORD_FILE or PROGLOG_PASSWORD";
+
 /// Add, remove and list the users who log in with a password
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
@@ -59,6 +62,7 @@ pub(crate) struct UsersArgs {
 enum UsersCommand {
     /// Add a user, or change a user's password
     #[command(after_long_help = ADD_DETAILS, mut_arg("password_file", for_new_password))]
+    #[command(mut_arg("user", |arg| arg.help(USER_HELP)))]
     Add(UserArgs),
     /// Remove a user, which ends that user's connections and streams
     Remove(UserArgs),

@@ -138,6 +138,9 @@ fn failed(error: KafkaError, uses_flags: bool) -> Failure {
             return Failure::from(&BackupError::from(error));
         }
         KafkaErrorKind::Config => "add --tls-ca",
+        _ if error.message.contains("has rejected the") => {
+            "check --user and its password, or the token"
+        }
         _ => {
             "check that this is a Kafka listener, and give it what it needs: --tls-ca only if it has TLS, and --user \
              with the right password, a token or --client-cert only if it has logins"

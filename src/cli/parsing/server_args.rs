@@ -13,6 +13,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
+use crate::client::kafka::{FlagCredentials, FlagLogin};
 use crate::client::{ClientConfig, ClientError, FullStatus, RetryConfig, Token};
 use crate::log::LogName;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
@@ -184,9 +185,7 @@ impl AuthArgs {
     }
 
     /// The same TLS and login, for Kafka's protocol.
-    pub(crate) fn for_kafka(&self) -> Result<crate::client::kafka::FlagLogin, Failure> {
-        use crate::client::kafka::{FlagCredentials, FlagLogin};
-
+    pub(crate) fn for_kafka(&self) -> Result<FlagLogin, Failure> {
         let credentials = match &self.user {
             Some(user) => {
                 let password = self.password(Password::read, Password::new)?;

@@ -29,6 +29,7 @@ impl FlagLogin {
         mut config: KafkaConfig,
         secret: Option<&'static str>,
     ) -> Result<KafkaClient, KafkaError> {
+        config.client_id = "proglog".to_owned();
         config.tls = self.tls.map(|tls| tls.without_alpn());
         config.server_name = self.server_name;
         if let Some(secret) = self.credentials.as_ref().map(|_| "a login").or(secret) {

@@ -34,7 +34,7 @@ pub(super) struct ListArgs {
     principal: Option<String>,
 
     /// Only the rules that cover this topic: by its name, by a prefix, or by `*`
-    #[arg(long, value_name = "NAME")]
+    #[arg(short, long, value_name = "NAME")]
     topic: Option<String>,
 
     #[command(flatten)]

@@ -15,8 +15,9 @@ use crate::log::access::{
 #[derive(Args, Clone, Debug)]
 pub(super) struct RuleArgs {
     /// Whom the rules are for: a name such as alice, a principal such as User:CN=alice,O=Shop, or '*' for everybody
-    #[arg(value_name = "PRINCIPAL", required = true, value_parser = principal)]
-    principals: Vec<String>,
+    // There is only one, or the second name in `--topic a b` would become a principal.
+    #[arg(value_name = "PRINCIPAL", value_parser = principal)]
+    principal: String,
 
     /// Write, Describe and Create on each --topic, and Write and Describe on each --transactional-id
     #[arg(long, requires = "topic", conflicts_with_all = ["operation", "deny"])]
@@ -32,7 +33,7 @@ pub(super) struct RuleArgs {
     operation: Vec<Operation>,
 
     /// A topic, or '*' for all; repeatable
-    #[arg(long, value_name = "NAME")]
+    #[arg(short, long, value_name = "NAME")]
     topic: Vec<String>,
 
     /// A consumer group, or '*' for all; repeatable
@@ -47,9 +48,13 @@ pub(super) struct RuleArgs {
     #[arg(long)]
     cluster: bool,
 
-    /// Take the names as prefixes, like `--resource-pattern-type prefixed` of kafka-acls.sh
+    /// Take the names as prefixes
     #[arg(long)]
     prefixed: bool,
+
+    /// As in kafka-acls.sh: `prefixed` is the same as --prefixed [default: literal]
+    #[arg(long, value_name = "TYPE", value_parser = pattern_type, conflicts_with = "prefixed")]
+    resource_pattern_type: Option<PatternType>,
 
     /// Only for connections from this IP address; repeatable [default: all addresses]
     #[arg(long, value_name = "IP")]
@@ -120,7 +125,7 @@ impl RuleArgs {
             let of_consumer = if self.consumer { of_consumer } else { &[] };
             return Ok([of_producer, of_consumer].concat());
         }
-        if resource == ResourceType::Cluster && self.prefixed {
+        if resource == ResourceType::Cluster && self.pattern() == PatternType::Prefixed {
             return Ok(Vec::new());
         }
 
@@ -132,7 +137,7 @@ impl RuleArgs {
         Ok(if self.operation.is_empty() { vec![All] } else { self.operation.clone() })
     }
 
-    /// Inserts a rule for each principal and host.
+    /// Inserts a rule for each host.
     fn insert_rules(
         &self,
         resource: ResourceType,
@@ -144,17 +149,20 @@ impl RuleArgs {
         let hosts = if self.host.is_empty() { &all_hosts[..] } else { &self.host[..] };
         // Kafka's script trims every value except a transactional id.
         let name = if resource == ResourceType::TransactionalId { name } else { name.trim() };
-        for principal in &self.principals {
-            rules.extend(hosts.iter().map(|host| AclRule {
-                resource,
-                pattern: if self.prefixed { PatternType::Prefixed } else { PatternType::Literal },
-                name: name.to_owned(),
-                principal: principal.clone(),
-                host: host.trim().to_owned(),
-                operation,
-                permission: if self.deny { Permission::Deny } else { Permission::Allow },
-            }));
-        }
+        rules.extend(hosts.iter().map(|host| AclRule {
+            resource,
+            pattern: self.pattern(),
+            name: name.to_owned(),
+            principal: self.principal.clone(),
+            host: host.trim().to_owned(),
+            operation,
+            permission: if self.deny { Permission::Deny } else { Permission::Allow },
+        }));
+    }
+
+    fn pattern(&self) -> PatternType {
+        let of_switch = if self.prefixed { PatternType::Prefixed } else { PatternType::Literal };
+        self.resource_pattern_type.unwrap_or(of_switch)
     }
 }
 
@@ -193,6 +201,11 @@ fn operation(word: &str) -> Result<Operation, String> {
     let plain = |name: &str| name.trim().replace(['_', '-'], "").to_ascii_uppercase();
     let found = Operation::ALL.iter().find(|it| plain(it.name()) == plain(word));
     found.copied().ok_or_else(|| format!("`{word}` is not one of {}", names(Operation::ALL)))
+}
+
+fn pattern_type(word: &str) -> Result<PatternType, String> {
+    let found = PatternType::from_name(&word.to_ascii_uppercase());
+    found.ok_or_else(|| format!("`{word}` is not one of literal, prefixed"))
 }
 
 /// A word without a colon is a user's name. Any other is a whole principal.
