@@ -3,13 +3,16 @@
 
 use std::fs;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use proglog::log::fs::{FileSystem, LockKind, OsFileSystem};
-use proglog::log::{Consent, Log, LogConfig, LogError, LogReader, Offset, Scan, repair};
+use proglog::log::{
+    Consent, Log, LogConfig, LogError, LogReader, Offset, PackOptions, Scan, repair, verify_on,
+};
 
 use crate::disk::{Call, Disk};
 use crate::support::{
@@ -144,6 +147,65 @@ fn readers_see_all_intact_records_of_a_damaged_log_that_is_open() {
     assert!(matches!(repaired, Err(LogError::InUse { .. })), "{repaired:?}");
     drop(log);
     repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
+}
+
+/// Holds `look` before each of the files that it opens in turn, while the writer seals and compresses all segments, and
+/// perhaps removes them. `look` returns the end of the log.
+fn look_amid_a_rotation(look: impl Fn(Arc<dyn FileSystem>, &Path) -> Offset + Sync) {
+    const N_RECORDS: u64 = 8;
+    for removes in [false, true] {
+        for n_opened in 0.. {
+            let dir = LogDir::new();
+            let path = dir.path();
+            let config = LogConfig { segment_bytes: 1024, ..small_segments() };
+            let log = Log::open(&path, config).expect("a new log");
+            for _ in 0..N_RECORDS {
+                append(&log, &[&[7; 300]]).expect("an append");
+            }
+            let disk = Disk::default();
+            let gate = disk.hold_others(Call::Open);
+            (0..n_opened).for_each(|_| gate.let_one_through());
+
+            let was_held = thread::scope(|scope| {
+                let looking = scope.spawn(|| look(Arc::new(disk.clone()), &path));
+                let was_held = gate.wait_for_or(n_opened + 1, || looking.is_finished());
+                let mut options = PackOptions::default();
+                options.compress = true;
+                let end = if removes { log.next_offset() } else { Offset(0) };
+                let rotated = log
+                    .seal()
+                    .and_then(|()| log.pack(&options))
+                    .and_then(|_| log.truncate_before(end));
+                gate.open();
+                rotated.expect("a rotation");
+                let end = looking.join().expect("a result");
+                assert_eq!(end, Offset(N_RECORDS), "after {n_opened} files, removing: {removes}");
+                was_held
+            });
+            if !was_held {
+                assert!(n_opened >= 6, "the segments weren't opened");
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_reader_finds_the_end_amid_a_rotation() {
+    look_amid_a_rotation(|fs, dir| {
+        let reader = LogReader::open_on(fs, dir).expect("a reader");
+        assert_eq!(reader.recovery().damage, []);
+        reader.next_offset()
+    });
+}
+
+#[test]
+fn a_check_finds_the_end_and_nothing_else_amid_a_rotation() {
+    look_amid_a_rotation(|fs, dir| {
+        let report = verify_on(fs, dir, &|_| {}).expect("a report");
+        assert_eq!(report.findings, []);
+        report.next_offset
+    });
 }
 
 #[test]

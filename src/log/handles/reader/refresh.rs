@@ -266,8 +266,8 @@ impl LogReader {
                 }
                 Err(error) if !error.is_not_found() => return Err(error),
                 // The segment was removed after it was listed. Retention removes the oldest first, so those before this
-                // one are gone or about to go. A tail truncation removes the newest first.
-                Err(_) if is_newest => {}
+                // one are gone or about to go. A tail truncation removes the newest first, and leaves no later one.
+                Err(_) if is_newest && !self.begins_after(files.base)? => {}
                 Err(_) => {
                     examined.clear();
                     n_listed = 0;
@@ -275,6 +275,11 @@ impl LogReader {
             }
         }
         Ok(examined)
+    }
+
+    /// Whether all segments that the directory has now begin after this offset.
+    fn begins_after(&self, offset: Offset) -> Result<bool, LogError> {
+        Ok(self.dir.list()?.segments.first().is_some_and(|oldest| oldest.base > offset))
     }
 
     /// Examines a segment, or the pack into which it was merged after it was listed.

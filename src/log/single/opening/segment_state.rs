@@ -30,9 +30,11 @@ impl Files {
         files: SegmentFiles,
         access: Access,
     ) -> Result<Files, LogError> {
-        let store = dir.open_file(&dir.store_path(files.base), access)?;
+        // A pack replaces the store first. In this order, a plain store never meets the pack's index, beside which a
+        // reader would take it for empty.
         let index = || dir.open_file(&dir.index_path(files.base), access);
-        Ok(Files { store, index: files.has_index.then(index).transpose()? })
+        let index = files.has_index.then(index).transpose()?;
+        Ok(Files { store: dir.open_file(&dir.store_path(files.base), access)?, index })
     }
 
     /// Opens the files in order to change them; see [`LogDir::open_unshared`].
