@@ -42,6 +42,14 @@ fn a_read_of_a_directory_never_leaves_out_evicted_records_silently() {
 }
 
 #[test]
+fn a_pipe_does_not_rotate_a_directory_with_a_bucket() {
+    let server = Server::stopped_with_evicted();
+    for words in ["--log t append --rotate", "append --retain-bytes 1MiB"] {
+        assert_fails(server.on_directory(words), 5, "the directory has a bucket");
+    }
+}
+
+#[test]
 fn cursors_and_groups_in_a_directory_skip_no_evicted_record() {
     let server = Server::stopped_with_evicted();
     let json = |words: &str| printed(server.on_directory(&format!("--output json {words}")));

@@ -110,6 +110,26 @@ fn only_the_flag_removes_records() {
 }
 
 #[test]
+fn a_note_names_only_what_helps() {
+    let place = overfull("--retain-bytes 64KiB");
+    place.run("append --log app --rotate").success();
+    assert_eq!(place.run_with("append --log app", b"line\n").stderr, "");
+    assert!(place.run("append --rotate").stderr.contains("the log has no limit"));
+    assert_eq!(place.run("append --retain-bytes unlimited").stderr, "");
+}
+
+#[test]
+fn a_pipe_ends_if_its_files_are_deleted() {
+    let place = Place::new();
+    let mut pipe = Pipe(place.start("append --retain-bytes 4MiB"));
+    pipe.store(&place, "", "first\n");
+    fs::remove_dir_all(place.log()).expect("removed");
+    pipe.send("second\n");
+    let ended = pipe.end();
+    assert!(ended.exit != Some(0) && ended.stderr.contains("0.store"), "{}", ended.stderr);
+}
+
+#[test]
 fn a_limit_keeps_the_newest_lines_and_more_of_them_if_they_are_compressed() {
     let lines = requests(0..12_000);
     let kept = ["", " --compress"].map(|flag| {

@@ -19,7 +19,9 @@ def requests(first: int, n_mib: int) -> bytes:
     """Numbered lines that compress to about a third."""
     pick = random.Random(first)
     numbers = range(first, first + n_mib * MIB // 80)
-    return "".join(f"{it:08} GET /orders/{pick.getrandbits(128):032x} was answered with 200 OK\n" for it in numbers).encode()
+    return "".join(
+        f"{it:08} GET /orders/{pick.getrandbits(128):032x} was answered with 200 OK\n" for it in numbers
+    ).encode()
 
 
 @contextlib.contextmanager

@@ -166,7 +166,11 @@ pub(crate) struct AppendArgs {
 impl AppendArgs {
     /// Rejects flags that don't go together. clap can't, since some of them may come from the environment.
     pub(super) fn check(&self, log: &LogName) -> Result<(), Failure> {
-        self.check_rotation(log)?;
+        if self.rotation.is_on() {
+            self.check_rotation()?;
+        }
+        self.rotation.check(log)?;
+
         let has_lines = self.format == InputFormat::Line;
         if self.delimiter.is_some() && !has_lines {
             let message = "--delimiter is for --format line: the other formats have their own";
@@ -208,25 +212,30 @@ impl AppendArgs {
         }
     }
 
-    fn check_rotation(&self, log: &LogName) -> Result<(), Failure> {
-        let (what, hint) = if !self.rotation.is_on() {
-            return self.rotation.check(log);
-        } else if self.server.server.is_some() {
-            (
+    /// Rejects the inputs and the targets that can't be rotated.
+    fn check_rotation(&self) -> Result<(), Failure> {
+        let only_for = |what: &str, hint: &str| {
+            Err(Failure::usage(format!("{} is for {what}", self.rotation.flag())).hint(hint))
+        };
+        if self.server.server.is_some() {
+            return only_for(
                 "a directory: a server applies its own limits",
                 "leave it out, or name a directory with --dir in place of --server (also PROGLOG_SERVER)",
-            )
-        } else if self.topic.is_some() {
-            ("one log, not for a topic", "name a log with --log in place of --topic")
-        } else if self.format != InputFormat::Line {
-            (
+            );
+        }
+        if self.topic.is_some() {
+            return only_for(
+                "one log, not for a topic",
+                "name a log with --log in place of --topic",
+            );
+        }
+        if self.format != InputFormat::Line {
+            return only_for(
                 "--format line: other records can't be split, and may bring times that expire at once",
                 "leave out --format (also PROGLOG_FORMAT); a line of JSON is then stored as it is",
-            )
-        } else {
-            return self.rotation.check(log);
-        };
-        Err(Failure::usage(format!("{} is for {what}", self.rotation.flag())).hint(hint))
+            );
+        }
+        Ok(())
     }
 }
 

@@ -7,6 +7,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::log_rows::settings_flags;
 use crate::cli::reporting::suggestions::Scope;
 use crate::log::{Log, LogSettings, MAX_TIME_AHEAD, Offset};
+use crate::retention::size::SizeRule;
 use crate::text::time::{display_time, micros_ago, now_us};
 
 pub(super) struct LogNotes<'a> {
@@ -45,11 +46,16 @@ impl<'a> LogNotes<'a> {
         if settings.compact || self.has_noted_limits.load(Ordering::Relaxed) {
             return;
         }
-        let n_bytes = || log.segment_sizes().iter().map(|size| size.count).sum::<u64>();
-        let time_at = |offset: Offset| log.read_raw(offset).ok()?.timestamp_us;
-        let is_older = |age| time_at(log.first_local()).is_some_and(|time| time < micros_ago(age));
-        let exceeds = limits.retain_bytes.is_some_and(|limit| n_bytes() > limit)
-            || limits.retain_age.is_some_and(is_older);
+        // Only whole segments count, or a log that was just rotated would get the note.
+        let sizes = log.segment_sizes();
+        let is_larger = |limit| SizeRule::at_most(limit).keep_from(&sizes) > Offset(0);
+        let is_older = |age| {
+            let last = sizes.first().and_then(|oldest| oldest.offsets.end.0.checked_sub(1));
+            let time = last.and_then(|last| log.read_raw(Offset(last)).ok()?.timestamp_us);
+            time.is_some_and(|time| time < micros_ago(age))
+        };
+        let exceeds =
+            limits.retain_bytes.is_some_and(is_larger) || limits.retain_age.is_some_and(is_older);
 
         if exceeds && !self.has_noted_limits.swap(true, Ordering::Relaxed) {
             let flags = settings_flags(limits);

@@ -56,6 +56,7 @@ impl RotatingSink<'_> {
         append: impl FnOnce(&RotatingSink<'_>) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         log.keep_bounds();
+        log.know_stores(&Default::default());
         let reader = CatalogReader::open(&context.root)?;
         let shared =
             &Shared { context, has_signal: Arc::default(), lacks_space: AtomicBool::new(false) };
@@ -81,6 +82,8 @@ impl RotatingSink<'_> {
 
     /// Appends a part, and repeats that for as long as the disk is full and no signal comes.
     fn append_part(&self, part: Part<'_>, expected: Option<Offset>) -> Result<Stored, Failure> {
+        // If someone has deleted the log's files, the pipe has to end. Its lines would silently go nowhere.
+        self.log.reject_if_store_is_lost();
         let stored = loop {
             match self.sink.append(&[part], expected).swap_remove(0) {
                 Err(failure) if self.only_lacks_space(&failure) => self.wait_for_space(failure)?,

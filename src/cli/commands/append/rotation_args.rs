@@ -94,6 +94,21 @@ impl RotationArgs {
             .hint(fill_name(&hint, log.as_str())))
     }
 
+    /// Notes if the log would grow without a limit, which is rarely what `--rotate` is meant for.
+    pub(super) fn note_no_limit(&self, settings: &LogSettings, context: &Context) {
+        let has_flag = self.retain_bytes.is_some() || self.retain_age.is_some();
+        if !self.rotate || has_flag || settings.retention_limits().is_some() {
+            return;
+        }
+        let remedy = if context.log.is_default() {
+            "--retain-bytes or --retain-age".to_owned()
+        } else {
+            fill_name("`proglog logs set NAME --retain-bytes SIZE`", context.log.as_str())
+        };
+        context
+            .note(&format!("the log has no limit, so nothing is removed; set one with {remedy}"));
+    }
+
     /// Refuses a log that can't be rotated safely. This comes before the log is opened, which would change a backup.
     pub(super) fn check_log(&self, context: &Context) -> Result<(), Failure> {
         // A directory may not exist yet. Opening the log reports any other problem, or else the first round does.
