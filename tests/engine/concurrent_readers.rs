@@ -2,6 +2,7 @@
 //! for records.
 
 use std::fs;
+use std::ops::ControlFlow;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +12,8 @@ use std::time::{Duration, Instant};
 
 use proglog::log::fs::{FileSystem, LockKind, OsFileSystem};
 use proglog::log::{
-    Consent, Log, LogConfig, LogError, LogReader, Offset, PackOptions, Scan, repair, verify_on,
+    Consent, EntryState, Log, LogConfig, LogError, LogReader, Offset, PackOptions, Scan,
+    dump_index, repair, verify_on,
 };
 
 use crate::disk::{Call, Disk};
@@ -206,6 +208,24 @@ fn a_check_finds_the_end_and_nothing_else_amid_a_rotation() {
         assert_eq!(report.findings, []);
         report.next_offset
     });
+}
+
+#[test]
+fn a_dump_finds_no_bad_entry_if_its_segment_is_sealed_meanwhile() {
+    let dir = LogDir::new();
+    let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
+    // The store gets preallocated space, and is too long to be read at once.
+    for _ in 0..200 {
+        append(&log, &[&[7; 20_000]]).expect("an append");
+    }
+    let mut states = Vec::new();
+    let dumped = dump_index(&dir.path(), None, &mut |entry| {
+        log.seal().expect("sealed");
+        states.push(entry.state);
+        ControlFlow::Continue(())
+    });
+    dumped.expect("a dump");
+    assert_eq!(states, vec![EntryState::Ok; 200]);
 }
 
 #[test]
