@@ -105,7 +105,8 @@ enum Place {
 
 /// Makes `--password-file` name the new password. Its variable names the caller's own, which a new user must not get.
 fn for_new_password(arg: Arg) -> Arg {
-    arg.env(None).help("A file with the new password, readable only by its owner [default: a prompt, or standard input]")
+    let help = "A file with the new password, readable only by its owner [default: a prompt, or standard input]";
+    arg.env(None).help(help)
 }
 
 impl UsersArgs {

@@ -93,7 +93,8 @@ impl AdminArgs {
         let secret = self.sets_password.then_some("a new password");
         let connected = if uses_flags {
             if self.sets_password && self.auth.lacks_password() {
-                let hint = "set PROGLOG_PASSWORD_FILE or PROGLOG_PASSWORD; here, --password-file names the new password";
+                let hint = "set PROGLOG_PASSWORD_FILE or PROGLOG_PASSWORD; here, --password-file names the new \
+                            password";
                 return Err(Failure::usage("--user needs a password").hint(hint));
             }
             let login = self.auth.for_kafka()?;
@@ -132,7 +133,7 @@ fn failed(error: KafkaError, uses_flags: bool) -> Failure {
     let is_of_file = |hint: &String| WORDS_OF_FILE.iter().any(|word| hint.contains(word));
     let hint = match error.kind {
         KafkaErrorKind::Denied => {
-            "log in as a user who has `admin` on `*` in the server's policy file, or a rule for Alter on the cluster"
+            "log in as a user who has `admin` on `*` in the server's policy file, or a stored rule for that"
         }
         _ if !uses_flags || !error.hint.as_ref().is_some_and(is_of_file) => {
             return Failure::from(&BackupError::from(error));

@@ -14,8 +14,8 @@
 //! - `calls`: their blocking form
 //!
 //! Invariants
-//! - The client only reads, unless it is told to change ACL rules or users. It joins no group, and sends no request that
-//!   could create a topic. FindCoordinator can create `__consumer_offsets`, so it is sent only for a group that is known
+//! - The client only reads, unless it is told to change ACL rules or users. It joins no group, and sends no request
+//!   that could create a topic. FindCoordinator can create `__consumer_offsets`, so it is sent only for a group that is known
 //!   to have had offsets.
 //! - A denied or failed request is an error, and never an empty result.
 //! - No message and no `Debug` output holds a password, a token or a key.

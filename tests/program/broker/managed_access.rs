@@ -229,6 +229,7 @@ fn no_password_is_sent_without_tls_except_to_a_loopback_address() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_flags_stand_for_the_rules_that_kafkas_script_stores() {
     let scene = Scene::start();
     let cases: Vec<Value> =
@@ -248,6 +249,23 @@ fn the_flags_stand_for_the_rules_that_kafkas_script_stores() {
         scene.as_root(&format!("acl remove {flags} --yes")).success();
     }
     assert_eq!(scene.listed(""), [""; 0]);
+}
+
+#[test]
+fn rules_that_cover_nothing_and_a_wrong_password_get_advice() {
+    let scene = Scene::start();
+    for (words, advice) in [
+        ("acl add urn:sam --deny --topic t", "`User:urn:sam`"),
+        ("acl list urn:ann", "`User:urn:ann`"),
+        ("acl add sam --topic a,b", "`a,b` cover no topic"),
+        ("acl add sam --prefixed --topic '*'", "`*` cover no topic"),
+    ] {
+        let said = scene.as_root(words);
+        assert!(said.exit == Some(0) && said.stderr.contains(advice), "{words}: {}", said.stderr);
+    }
+    assert_eq!(scene.as_root("acl add sam --topic '*' --topic a.b_c-1").stderr, "");
+    let wrong = scene.run_with("PROGLOG_PASSWORD=wrong acl list --kafka KAFKA --user root", "");
+    assert_fails(&wrong, 1, "check --user and its password");
 }
 
 #[test]
@@ -407,9 +425,11 @@ fn an_import_names_the_rules_that_have_less_effect_and_the_kind_of_a_wrong_file(
     let import =
         |text: &str| scene.run_with("acl import - --kafka KAFKA --kafka-config good", text);
     let rule = |permission: &str, principal: &str, operation: &str| {
-        format!(
-            r#"{{"permission":"{permission}","principal":"{principal}","operation":"{operation}","resource_type":"TOPIC","pattern_type":"LITERAL","name":"t","host":"*"}}"#
-        )
+        let rule = serde_json::json!({
+            "permission": permission, "principal": principal, "operation": operation,
+            "resource_type": "TOPIC", "pattern_type": "LITERAL", "name": "t", "host": "*",
+        });
+        rule.to_string()
     };
     for (permission, principal, operation, words) in [
         (

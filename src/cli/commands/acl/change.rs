@@ -14,7 +14,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::stderr;
 use crate::client::kafka::{KafkaClient, KafkaError, KafkaErrorKind};
-use crate::log::access::{AclRule, Permission};
+use crate::log::access::{AclRule, PatternType, Permission, ResourceType, WILDCARD};
 use crate::text::words::{counted, named_up_to};
 use crate::wire::kafka::acls::AclBinding;
 
@@ -86,7 +86,25 @@ pub(super) fn add(args: &AddArgs, context: &Context, out: &mut impl Write) -> an
         ));
     }
     differences::of_rules(&rules);
+    warn_of_impossible_topics(&rules);
     Ok(Exit::Done)
+}
+
+/// Warns of names such as `a,b` and `shop.*`, which are neither lists nor patterns. Kafka's script stores them, too.
+fn warn_of_impossible_topics(rules: &[AclRule]) {
+    let is_possible = |rule: &AclRule| {
+        let is_valid = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+        rule.name.chars().all(is_valid)
+            || rule.name == WILDCARD && rule.pattern == PatternType::Literal
+    };
+    let impossible =
+        rules.iter().filter(|rule| rule.resource == ResourceType::Topic && !is_possible(rule));
+    for name in BTreeSet::from_iter(impossible.map(|rule| &rule.name)) {
+        tracing::warn!(
+            "the rules for `{name}` cover no topic, because no topic's name has such characters: give each topic a \
+             --topic of its own, or use --prefixed without a star"
+        );
+    }
 }
 
 pub(super) fn remove(

@@ -59,9 +59,10 @@ fn difference(rule: &AclRule) -> Option<String> {
     use ResourceType::{Cluster, DelegationToken, Group, Topic, User};
 
     let Some(name) = rule.principal.strip_prefix("User:") else {
-        return Some(
-            "it covers nobody, because every caller's principal begins with `User:`".to_owned(),
-        );
+        let principal = &rule.principal;
+        return Some(format!(
+            "it covers nobody, because a caller of that name is `User:{principal}`"
+        ));
     };
     if is_certificate_name(name) && !name.split([',', '+']).any(|part| part.starts_with("CN=")) {
         let reason = "a name with `=` stands for the whole name of a certificate, and that always has a `CN=`";

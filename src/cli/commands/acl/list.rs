@@ -57,6 +57,9 @@ pub(super) fn run(
             n_for_everybody = rules.iter().filter(|rule| rule.principal == EVERYBODY).count();
         }
         rules.retain(|rule| rule.principal == *principal);
+        if rules.is_empty() && !principal.starts_with("User:") {
+            context.note(&format!("a caller of that name is `User:{principal}`"));
+        }
     }
 
     rule_line::print(RuleLine::sorted(&rules)?, context, out)?;

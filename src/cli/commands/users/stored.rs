@@ -28,7 +28,8 @@ pub(super) fn remove(admin: &Admin, name: &str) -> Result<(), Failure> {
     existed |= delete(ScramHash::Sha512).map_err(|error| admin.failed(error))?;
     existed |= delete(ScramHash::Sha256).map_err(|error| {
         let state = format!(
-            "{name} may still log in: its password for SCRAM-SHA-512 is gone, but deleting that for SCRAM-SHA-256 failed"
+            "{name} may still log in: its password for SCRAM-SHA-512 is gone, but deleting that for SCRAM-SHA-256 \
+             failed"
         );
         half_done(admin, &state, error)
     })?;
