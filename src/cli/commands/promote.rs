@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use clap::{Args, value_parser};
 
-use self::report::Report;
+use self::report::{Occasion, Report};
 use super::backup::make_files_private;
 use super::cluster::hints::start_line;
 use super::cluster::init;
@@ -31,7 +31,8 @@ are aborted, and no `backup` can continue the directory.
 
 Without --yes it prints the copy's time and its plan, and exits with 2. That works while `backup
 --follow` runs. If the command is interrupted, run it again: a directory is promoted only once, by its
-first plan. It never touches a bucket.
+first plan. It never touches a bucket. Without --node-name it reads only the ends of the segments, and
+`proglog verify --all` checks the rest.
 
 With --output json, each log has a line with `copied_to`, its old end, and `next_offset`.
 
@@ -89,7 +90,7 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let reader = &CatalogReader::open(&context.root)?;
+    let reader = &CatalogReader::open(&context.root).map_err(|error| explain(&error))?;
     if reader.is_of_named_log() {
         let message = format!("{} holds only one named log", quoted(context.root.as_os_str()));
         return Err(Failure::usage(message)
@@ -103,6 +104,11 @@ pub(crate) fn run(
 
     if !args.yes {
         promoter.preview(default_log.has_writer(), out)?;
+        if let Some(name) = &args.node_name {
+            context.note(&format!(
+                "the directory then becomes {name}, the first node of a new cluster"
+            ));
+        }
         let failure = Failure::usage("nothing was changed");
         return Err(failure.hint("run the same command with --yes to carry out this plan").into());
     }
@@ -120,26 +126,32 @@ impl Promoter<'_> {
         Gaps { n_offsets: *skip_offsets, added: gap_in, spared: no_gap_in }
     }
 
-    fn report<'a>(&'a self, plan: &'a PromotionPlan) -> Result<Report<'a>, LogError> {
+    fn report<'a>(
+        &'a self,
+        plan: &'a PromotionPlan,
+        occasion: Occasion,
+    ) -> Result<Report<'a>, LogError> {
         let catalog = self.reader.load()?;
         let as_of = self.reader.as_of();
-        Ok(Report { plan, catalog, as_of, gaps: self.gaps(), context: self.context })
+        Ok(Report { occasion, plan, catalog, as_of, gaps: self.gaps(), context: self.context })
     }
 
     fn preview(&self, has_writer: bool, out: &mut impl Write) -> anyhow::Result<()> {
         if let Some(stage) = self.reader.promotion_stage() {
             let plan = self.repeated_plan(stage, out)?;
-            return Ok(self.report(&plan)?.print(out)?);
+            return Ok(self.report(&plan, Occasion::Repetition)?.print(out)?);
         }
 
         self.reader.check_standalone().map_err(|error| explain(&error))?;
         match self.check_finished() {
             // A running backup marks its copy for moments, and may well finish it.
-            Err(failure) if has_writer => tracing::warn!("for now, {}", failure.message),
+            Err(failure) if has_writer => {
+                self.context.warn(&format!("for now, {}", failure.message))
+            }
             checked => checked?,
         }
         let Survey { plan, short } = self.survey()?;
-        let report = self.report(&plan)?;
+        let report = self.report(&plan, Occasion::Preview)?;
         report.print(out)?;
         report.warn_of_losses(&short, self.args.accept_loss);
         Ok(())
@@ -151,13 +163,13 @@ impl Promoter<'_> {
         }
 
         let lock = self.lock()?;
-        let plan = match self.reader.promotion_stage() {
-            Some(stage) => self.repeated_plan(stage, out)?,
-            None => self.begin()?,
+        let (plan, occasion) = match self.reader.promotion_stage() {
+            Some(stage) => (self.repeated_plan(stage, out)?, Occasion::Repetition),
+            None => (self.begin()?, Occasion::Promotion),
         };
         let finished = self.reader.finish_promotion(&plan, now_us());
         finished.map_err(|error| self.advise_repeating(&error))?;
-        let report = self.report(&plan)?;
+        let report = self.report(&plan, occasion)?;
         report.print(out)?;
         report.warn_of_losses(&[], true);
 
@@ -169,13 +181,11 @@ impl Promoter<'_> {
             return Ok(());
         };
         if let Some(quarantine) = self.reader.quarantine_unlisted()? {
-            tracing::warn!(
+            self.context.warn(&format!(
                 "a node can't keep the copies that the backup had set aside, so they are now in {}",
                 quoted(quarantine.as_os_str())
-            );
+            ));
         }
-        // The report has shown the copy's time, which the conversion would repeat.
-        self.reader.take_as_of()?;
         drop(lock);
         init::run_for(name, self.context, out).map(drop)
     }
@@ -225,10 +235,10 @@ impl Promoter<'_> {
         drop(lock);
 
         for (log, missing) in &short {
-            tracing::warn!("{}", report::shortfall(log, missing));
+            self.context.warn(&report::shortfall(log, missing));
             let (repaired, _) = self.reader.repair(log, Consent::AcceptLoss, None)?;
             for step in repaired.done.iter().filter(|step| step.loses_data()) {
-                tracing::warn!("repaired {}: {}", log.name, step.describe());
+                self.context.warn(&format!("repaired {}: {}", log.name, step.describe()));
             }
         }
         Ok(())
@@ -250,7 +260,7 @@ impl Promoter<'_> {
         plan: &PromotionPlan,
         short: &[(LogEntry, Range<Offset>)],
     ) -> Result<(), Failure> {
-        let losses = self.report(plan)?.losses(short);
+        let losses = self.report(plan, Occasion::Preview)?.losses(short);
         if losses.is_empty() {
             return Ok(());
         }
@@ -277,7 +287,7 @@ impl Promoter<'_> {
             return Ok(plan);
         };
 
-        self.report(&plan)?.print_logs(out)?;
+        self.report(&plan, Occasion::Repetition)?.print_logs(out)?;
         let message = format!("{dir} was promoted with this plan, and log {log} has changed since");
         let hint = format!(
             "a directory is promoted only once. For new gaps, promote a copy: `proglog -d NEW_DIR restore {dir}` \
@@ -297,7 +307,7 @@ impl Promoter<'_> {
             let failure = Failure::new(Exit::Precondition, "cluster_member", message);
             return Err(failure.hint(start_line(dir, &name)).into());
         }
-        self.report(&plan)?.print(out)?;
+        self.report(&plan, Occasion::Repetition)?.print(out)?;
         self.context.note(&start_line(dir, &name));
         Ok(())
     }
@@ -314,6 +324,9 @@ fn explain(error: &LogError) -> Failure {
     let hint = match error {
         LogError::InUse { .. } => {
             "stop the `backup --follow` or the server that uses it, and keep its service from starting again"
+        }
+        LogError::NoSuchLog { .. } => {
+            "name the directory of a standby or a restored backup with --dir"
         }
         LogError::ClusterMember { .. } => {
             "promote a backup of the cluster instead. If only this node is left, `proglog cluster recover` makes it a \

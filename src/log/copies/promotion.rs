@@ -81,18 +81,24 @@ impl CatalogReader {
             // A backup stores no cursor beyond the end of its log, but a server may.
             let read_to = entry.cursors().map(|cursor| cursor.offset).max().unwrap_or_default();
             let before_cursor = (is_backup && read_to > copied_to).then_some(copied_to..read_to);
+            // The offsets before such a cursor were given out, so the gap covers them, too.
+            let given_to = if before_cursor.is_some() && !entry.name.is_default() {
+                read_to
+            } else {
+                copied_to
+            };
             let missing = find_missing(&log)?.or(before_cursor);
             survey.short.extend(missing.map(|missing| (entry.clone(), missing)));
 
             let n_skipped = gaps.n_offsets_after(entry);
-            if n_skipped > MAX_END.since(copied_to) {
-                return Err(LogError::NoOffsetsLeft { next: copied_to });
+            if n_skipped > MAX_END.since(given_to) {
+                return Err(LogError::NoOffsetsLeft { next: given_to });
             }
             survey.plan.logs.push(PlannedLog {
                 name: entry.name.clone(),
                 id: entry.id,
                 copied_to,
-                next_offset: copied_to.plus(n_skipped),
+                next_offset: given_to.plus(n_skipped),
             });
         }
         Ok(survey)

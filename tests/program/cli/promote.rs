@@ -124,9 +124,11 @@ fn a_preview_changes_nothing_and_names_what_the_new_site_will_lack_or_get_back()
     sites.place.run("topics delete state --yes").success();
     sites.back_up("--exclude debug").success();
 
-    let preview = sites.in_copy("promote");
+    let preview = sites.in_copy("promote --node-name a");
     assert!(preview.stdout.starts_with("the copy is as of 2"), "{}", preview.stdout);
-    for words in ["excluded topic debug", "brings back topic state", "Streams", "Debezium"] {
+    for words in
+        ["excluded topic debug", "brings back topic state", "first node", "Streams", "Debezium"]
+    {
         assert!(preview.stderr.contains(words), "{words}: {}", preview.stderr);
     }
     assert_fails(preview, 2, "--yes");
@@ -163,6 +165,21 @@ fn a_copy_without_its_last_segment_needs_consent_and_reuses_none_of_its_offsets(
     assert!(sites.notes("promote --yes --accept-loss").contains("orders has lost offset 2"));
     assert!(sites.ends()[1] > GAP);
     sites.in_copy("verify --all").success();
+}
+
+#[test]
+fn the_gap_covers_the_lost_offsets_of_which_only_a_cursor_knows() {
+    let sites = Sites::new();
+    sites.place.run("--log orders cursors set level 3").success();
+    sites.back_up("").success();
+    // The last file has the log's bounds, which backups of earlier versions lack.
+    for name in ["2.store", "2.index", "18446744073709551615.index.new"] {
+        fs::remove_file(sites.folder_of_orders().join(name)).expect("removed");
+    }
+
+    assert_fails(sites.in_copy("promote --yes"), 3, "orders has lost offset 2");
+    sites.in_copy("promote --yes --accept-loss --skip-offsets 0").success();
+    assert_eq!(sites.ends(), [1, 3, 2, 0]);
 }
 
 #[test]

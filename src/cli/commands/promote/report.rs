@@ -23,7 +23,19 @@ const MAX_NAMED: usize = 20;
 /// The age up to which the default gap is meant to cover the lost records.
 const HOUR_US: u64 = 3_600_000_000;
 
+/// Why a plan is printed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Occasion {
+    /// The plan can still be changed.
+    Preview,
+    /// This run has made the plan, and carried it out.
+    Promotion,
+    /// An earlier run has stored the plan.
+    Repetition,
+}
+
 pub(super) struct Report<'a> {
+    pub(super) occasion: Occasion,
     pub(super) plan: &'a PromotionPlan,
     pub(super) catalog: Arc<Catalog>,
     pub(super) as_of: Option<AsOf>,
@@ -55,7 +67,7 @@ impl Report<'_> {
                 "deleted": names(&as_of.deleted),
             });
             print_json(out, &document)?;
-        } else {
+        } else if self.knows_copy() {
             writeln!(out, "the copy is {}", copy_time::describe(&as_of, now_us()))?;
         }
         self.print_logs(out)?;
@@ -66,7 +78,7 @@ impl Report<'_> {
             "delete the local state of each Kafka Streams application before it starts, or it keeps lost values",
         );
         if as_of.has_stored_access {
-            tracing::warn!(
+            self.context.warn(
                 "the source's stored users and ACL rules aren't in the copy: once the server runs, restore the rules \
                  with `proglog acl import`, and set the passwords again"
             );
@@ -92,25 +104,30 @@ impl Report<'_> {
         print_table(out, ["LOG", " COPIED TO", " NEXT OFFSET"], rows)
     }
 
+    /// Whether the directory still states its time, if it ever has. It loses that when it is served or becomes a node.
+    fn knows_copy(&self) -> bool {
+        self.as_of.is_some() || self.occasion != Occasion::Repetition
+    }
+
     /// Says how the new site differs from the old one.
     fn note_content(&self, as_of: &AsOf) {
         self.context.note(
             "a promotion ends the backup: it aborts open transactions, and no `backup` can continue this directory",
         );
         if let Some(only) = &as_of.only {
-            tracing::warn!(
+            self.context.warn(&format!(
                 "the backup was made with --log {only}, so it lacks the source's other topics"
-            );
+            ));
         }
         if let Some(topics) = topics_of(&as_of.excluded) {
-            tracing::warn!("the backup has excluded {topics}");
+            self.context.warn(&format!("the backup has excluded {topics}"));
         }
         let returning = as_of.deleted.iter().filter(|log| self.catalog.get(log).is_ok());
         if let Some(topics) = topics_of(returning) {
-            tracing::warn!(
+            self.context.warn(&format!(
                 "the promotion brings back {topics}, which the source had deleted; `proglog topics delete` removes \
                  a topic again"
-            );
+            ));
         }
     }
 
@@ -119,13 +136,12 @@ impl Report<'_> {
         let entries = self.plan.logs.iter().filter_map(|planned| {
             Some((planned, self.catalog.find(&planned.name, Some(planned.id)).ok()?))
         });
-        if entries
-            .clone()
-            .any(|(planned, log)| planned.n_skipped() != self.gaps.n_offsets_after(log))
-        {
-            tracing::warn!(
-                "the flags ask for other gaps than the stored plan has, and have no effect"
-            );
+        let differs = |(planned, log): (&PlannedLog, &LogEntry)| {
+            planned.n_skipped() != self.gaps.n_offsets_after(log)
+        };
+        if self.occasion == Occasion::Repetition && entries.clone().any(differs) {
+            self.context.warn("the flags ask for other gaps than the stored plan has, and have no effect. For other gaps, `restore` \
+                 this directory into a new one, and promote that");
         }
 
         let Some(n_skipped @ 1..) = self.plan.logs.iter().map(PlannedLog::n_skipped).max() else {
@@ -134,33 +150,36 @@ impl Report<'_> {
             );
         };
         let doubt = match as_of.time_us {
-            None => Some("the copy's time is unknown"),
+            None => self.knows_copy().then_some("the copy's time is unknown"),
             Some(time_us) if now_us().saturating_sub(time_us) > HOUR_US => {
                 Some("the copy is over an hour old")
             }
             Some(_) => None,
         };
         if let Some(doubt) = doubt {
-            tracing::warn!(
+            self.context.warn(&format!(
                 "{doubt}: --skip-offsets has to exceed what any partition has lost, and covers {}",
                 counted(n_skipped, "record")
-            );
+            ));
         }
 
         let compacted =
             entries.filter(|(planned, log)| planned.n_skipped() == 0 && log.settings.compact);
         if let Some(topics) = topics_of(compacted.map(|(planned, _)| &planned.name)) {
             self.context.note(&format!(
-                "there is no gap in the compacted {topics}; --gap-in is for one whose consumers store their own \
-                 offsets, as Flink does"
+                "there is no gap in the compacted {topics}, so new records may reuse lost offsets there"
             ));
         }
+        if self.occasion != Occasion::Preview {
+            return self.context.note(
+                "if Debezium's schema history has got a gap, append the record {} to it before Debezium starts",
+            );
+        }
         self.context.note(
-            "Debezium can't read a schema history that ends in a gap: use --no-gap-in for that topic, or append {} \
-             to it",
+            "use --no-gap-in for Debezium's schema history, and --gap-in for a compacted topic that Flink reads",
         );
         self.context.note(
-            "if this copy is from before an earlier promotion, it reuses that one's offsets unless its gaps are larger",
+            "a copy from before an earlier promotion reuses that one's offsets, unless its gaps are larger",
         );
     }
 
@@ -189,7 +208,7 @@ impl Report<'_> {
     pub(super) fn warn_of_losses(&self, short: &[(LogEntry, Range<Offset>)], is_accepted: bool) {
         let advice = if is_accepted { "" } else { ", so the promotion needs --accept-loss" };
         for loss in self.losses(short) {
-            tracing::warn!("{loss}{advice}");
+            self.context.warn(&format!("{loss}{advice}"));
         }
     }
 }
