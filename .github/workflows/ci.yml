@@ -32,7 +32,7 @@ jobs:
           - clippy embedded patches lint
           - macos
           - tests slow long interface dockerfile simulation portable
-          - e2e chart disks backup bucket kafka registry wheel console kubernetes
+          - e2e chart disks backup site bucket kafka registry wheel console kubernetes
     steps:
       - uses: actions/checkout@v5
       - uses: mamba-org/setup-micromamba@v3

@@ -1,5 +1,6 @@
-# Restores the backup in a bucket to the first node: docs/kubernetes.md, "Restore from the bucket". Set the image, the
-# URL, the region or endpoint, and the claim's size and class. For `replicas: 1`, make `copy` the only container.
+# Restores the backup in a bucket to the first node: docs/lost-site.md, "Restore from the bucket on Kubernetes". Set
+# the image, the URL, the region or endpoint, and the claim's size and class. For `replicas: 1`, remove
+# `--node-name, proglog-0`.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -34,9 +35,9 @@ spec:
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: data, mountPath: /data}]
       containers:
-        - name: init
+        - name: promote
           image: proglog:0.1.9
-          args: [--dir, /data/log, cluster, init, --node-name, proglog-0]
+          args: [--dir, /data/log, promote, --yes, --node-name, proglog-0]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: data, mountPath: /data}]
       volumes:

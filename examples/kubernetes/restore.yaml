@@ -1,5 +1,5 @@
-# Restores a backup to the first node: docs/kubernetes.md, "Restore a backup". Set the image, and the claim's size and
-# class. For `replicas: 1`, make `copy` the only container.
+# Restores a backup to the first node: docs/lost-site.md, "Restore a backup on Kubernetes". Set the image, and the
+# claim's size and class. For `replicas: 1`, remove `--node-name, proglog-0`.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -28,9 +28,9 @@ spec:
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: backup, mountPath: /backup, readOnly: true}, {name: data, mountPath: /data}]
       containers:
-        - name: init
+        - name: promote
           image: proglog:0.1.9
-          args: [--dir, /data/log, cluster, init, --node-name, proglog-0]
+          args: [--dir, /data/log, promote, --yes, --node-name, proglog-0]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: data, mountPath: /data}]
       volumes:

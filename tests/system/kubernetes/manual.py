@@ -1,4 +1,4 @@
-"""The commands of docs/kubernetes.md, and a shell that runs them as printed."""
+"""The commands of docs/kubernetes.md and docs/lost-site.md, and a shell that runs them as printed."""
 
 import contextlib
 import re
@@ -15,7 +15,7 @@ TIMEOUT_SECONDS = 300
 
 def blocks(heading: str) -> list[str]:
     """The indented code blocks under a heading."""
-    page = (ROOT / "docs/kubernetes.md").read_text()
+    page = "".join((ROOT / "docs" / name).read_text() for name in ("kubernetes.md", "lost-site.md"))
     section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", page, re.M | re.S)
     assert section, f"the manual has no heading {heading!r}"
     found = re.findall(r"(?:^    .*\n)+", section[1], re.M)

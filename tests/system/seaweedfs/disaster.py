@@ -16,16 +16,16 @@ FLAGS = ["--kafka-addr={kafka}", "--bucket-interval=500ms", "--compact-delay=0s"
 EVICTED = ["orders", "orders~2", "payments", "payments~1"]
 
 
-def commands_of(page: str) -> list[str]:
-    """The commands with which a page of the manual restores a cluster."""
-    section = (ROOT / page).read_text().split("# Restore a cluster\n")[1].split("\n#")[0]
+def commands_of(heading: str) -> list[str]:
+    """The commands under a heading of the page on a lost site."""
+    section = (ROOT / "docs/lost-site.md").read_text().split(f"# {heading}\n")[1].split("\n#")[0]
     return [" ".join(block.replace("\\\n", "").split()) for block in re.findall(r"(?:^    .*\n)+", section, re.M)]
 
 
 def commands_of_the_manual() -> list[str]:
     """The commands that restore the directory, start the first node, and start a further one."""
-    starts = commands_of("docs/backup.md")[1:]
-    return [*commands_of("docs/bucket.md"), *(f"{start} --bucket s3://backups/proglog" for start in starts)]
+    starts = commands_of("Start a cluster by hand")
+    return [*commands_of("Restore from the bucket"), *(f"{start} --bucket s3://backups/proglog" for start in starts)]
 
 
 def as_node(command: str, nodes: Nodes, name: str, url: str) -> str:
