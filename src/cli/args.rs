@@ -188,7 +188,8 @@ impl Cli {
             && self.command.keeps_to_one_log()
             && !matches!(self.command, Command::Read(_))
         {
-            context.note("only `read` follows PROGLOG_TOPIC, so this command uses the default log; --topic names another");
+            context.note("only `read` follows PROGLOG_TOPIC, so this command uses the default log; --topic names \
+                          another");
         }
 
         if matches!(self.command, Command::Append(_)) && self.command.uses_segments() {
@@ -198,7 +199,9 @@ impl Cli {
             ];
             for (variable, flag) in limits {
                 if is_set(variable) && !self.typed.has(flag) && context.scope == Scope::Unnamed {
-                    context.note(&format!("only `serve` follows {variable}; `append` needs the flag {flag} for that limit"));
+                    context.note(&format!(
+                        "only `serve` follows {variable}; `append` needs {flag} for that limit"
+                    ));
                 }
             }
         }

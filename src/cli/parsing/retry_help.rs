@@ -17,7 +17,8 @@ pub(crate) fn of_append(flag: Arg) -> Arg {
 pub(crate) fn of_read(flag: Arg) -> Arg {
     with_help(
         flag,
-        "How long to retry when the server can't be reached [default: 30s once it has responded, with --follow forever]",
+        "How long to retry when the server can't be reached [default: 30s once it has responded, with --follow \
+         forever]",
     )
 }
 

@@ -38,7 +38,8 @@ use crate::service::{Records, ServiceError};
 /// here doesn't wait.
 ///
 /// The rounds that are proposed during one sync of the WAL share the next one. With a limit of two, a request that
-/// comes during a sync would mostly wait for two more.
+/// comes during a sync would mostly wait for two more. This limit doesn't bound memory: the servers' budgets for
+/// requests do.
 const MAX_IN_FLIGHT: usize = 16;
 
 /// How long requests accumulate without progress. After that the quorum may be lost, and only openraft knows whether

@@ -1,8 +1,8 @@
 //! Acknowledges received bytes at once while the rest of a request is missing.
 //!
-//! A client that leaves Nagle's algorithm on holds back the end of a request until the bytes before it are acknowledged.
-//! Linux delays that ACK by 40 ms, in the hope that a response will carry it. A request that arrives whole needs no such
-//! ACK, and costs no system call here.
+//! A client that leaves Nagle's algorithm on holds back the end of a request until the bytes before it are
+//! acknowledged. Linux delays that ACK by 40 ms, in the hope that a response will carry it. A request that arrives
+//! whole needs no such ACK, and costs no system call here.
 
 use std::io;
 use std::mem;

@@ -56,7 +56,7 @@ Examples:
   proglog read --topic orders --group mailer
 
 Filters select among the records of --offset, --since and --until, and all of them have to match. --count
-and --tail count matches. A cursor moves past the other records, too, and for it --tail N means --offset -N.
+and --tail count matches. A cursor moves past the other records, too.
 
 With --latest, filters select among the newest records, so they never return an older value. --follow then
 goes on with every record that is appended.

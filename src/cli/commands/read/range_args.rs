@@ -15,9 +15,9 @@ use crate::text::time_point::TimePoint;
 pub(super) struct RangeArgs {
     /// Only records from this time on
     ///
-    /// A time is a date (2026-12-19, '2026-12-19 22:00', RFC 3339), a Unix time, today, yesterday, or how long ago (90s,
-    /// 1h30m, 2d). Here and in --until it may also be a time of day: 22:00 or 22:00:30 for the latest that has passed,
-    /// 'today 22:00' or 'yesterday 22:00'. Without a zone, it is local time.
+    /// A time is a date (2026-12-19, '2026-12-19 22:00', RFC 3339), a Unix time, today, yesterday, or how long ago
+    /// (90s, 1h30m, 2d). Here and in --until it may also be a time of day: 22:00 or 22:00:30 for the latest that has
+    /// passed, 'today 22:00' or 'yesterday 22:00'. Without a zone, it is local time.
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = since)]
     since: Option<Limit>,
 
@@ -25,7 +25,7 @@ pub(super) struct RangeArgs {
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = until)]
     until: Option<Limit>,
 
-    /// Print only the last N matches, the oldest first [default: 10]
+    /// Print only the last N matches, the oldest first; with --cursor, the same as --offset -N [default: 10]
     #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "10")]
     #[arg(allow_negative_numbers = true, value_parser = tail)]
     tail: Option<Tail>,

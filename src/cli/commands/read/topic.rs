@@ -52,7 +52,8 @@ pub(super) fn with_merge(
     read: impl FnOnce(&mut Merge<'_>, u64) -> anyhow::Result<()>,
 ) -> anyhow::Result<Exit> {
     if matches!(args.offset, OffsetSpec::From(_) | OffsetSpec::Range { .. }) {
-        let hint = "use start, end, -N or @TIME; or read one partition, as with --partition 0";
+        let hint = "use --tail N, --since, or --offset with start, end, -N or @TIME; or read one partition, as with \
+                    --partition 0";
         return Err(Failure::usage("each partition of a topic has its own offsets")
             .hint(hint)
             .into());

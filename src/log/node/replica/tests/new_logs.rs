@@ -217,7 +217,7 @@ fn a_checkpoint_and_a_start_after_a_crash_overlap_the_syncs_of_many_logs() {
     )
     .unwrap();
     let apply_next = || receive(&replica, &history).and_then(|()| apply_all(&replica)).unwrap();
-    // With eight threads the caller does an eighth of the syncs. One step without them would raise that above a quarter.
+    // With eight threads the caller does an eighth of the syncs. A step without them raises that above a quarter.
     let is_overlapped = |[own, others]: [usize; 2]| own * 3 < others;
 
     apply_next();
