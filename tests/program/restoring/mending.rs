@@ -73,6 +73,17 @@ fn a_deleted_file_that_the_server_still_reads_is_mended() {
 }
 
 #[test]
+fn a_check_for_deleted_files_that_is_refused_is_not_silent() {
+    let scene = Scene::standalone(&["--max-logs=1"]);
+    scene.run("topics create t").success();
+    append(&scene, "old", 0..1);
+    scene.run("backup log --log t").success();
+    let run = scene.restore("t --replace");
+    assert!(run.stderr.contains("whether it still reads a deleted file"), "{}", run.stderr);
+    assert_eq!(document(run)["unchanged_topics"], json!(["t"]));
+}
+
+#[test]
 fn a_lost_start_that_the_backup_lacks_is_not_passed_over() {
     let mut scene = Scene::standalone(&[]);
     scene.run("topics create t --segment-bytes 1KiB").success();

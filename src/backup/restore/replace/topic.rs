@@ -148,8 +148,15 @@ impl<'a> Topic<'a> {
     pub(super) fn find_deleted_files(&mut self, server: &dyn Server) -> Result<bool, RestoreError> {
         self.has_deleted_files = match server.check_restore(&self.planned()[..1], true) {
             Ok(checked) => !checked.topics_with_deleted_files.is_empty(),
-            // The server would reject a swap, and a topic that lacks nothing needs none.
-            Err(ClientError::Refused(_)) => false,
+            // A repeated command has to succeed, even if the server has no room for another copy.
+            Err(error @ ClientError::Refused(_)) => {
+                tracing::warn!(
+                    "topic {}: the server hasn't said whether it still reads a deleted file, and would reject a \
+                     replacement: {error}",
+                    self.name
+                );
+                false
+            }
             Err(error) => return Err(RestoreError::Step(error)),
         };
         Ok(self.has_deleted_files)
