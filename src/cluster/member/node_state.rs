@@ -343,9 +343,16 @@ impl NodeState {
         let reason = cause.strip_prefix(address).and_then(|rest| rest.split_once(": "));
         let cause = reason.map_or(cause.as_str(), |(_, reason)| reason);
         let resolved = timeout(GOSSIP_TIMEOUT, resolve(address)).await.unwrap_or_default();
+        // A port with TLS just closes a plain connection. That is a likely mistake only before a node has joined.
+        let has_broken = status.source().is_some() && reason.is_none();
+        let advice = if has_broken && self.config.tls.is_none() && self.member().is_none() {
+            " (this node speaks plain text, so check whether that one expects TLS)"
+        } else {
+            ""
+        };
         match resolved.is_empty() || resolved == [address] {
-            true => format!("{address}: {cause}"),
-            false => format!("{address}, resolved to {}: {cause}", resolved.join(" and ")),
+            true => format!("{address}: {cause}{advice}"),
+            false => format!("{address}, resolved to {}: {cause}{advice}", resolved.join(" and ")),
         }
     }
 }
