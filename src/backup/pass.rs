@@ -42,8 +42,7 @@ use crate::text::time::now_us;
 const MAX_ATTEMPTS: usize = 20;
 
 /// Why a copy is set aside. Nothing tells the two causes apart, since each gives the log a new id.
-const REPLACED: &str =
-    "was replaced in the source, by `topics restore` or by a new topic of that name";
+const REPLACED: &str = "was replaced in the source, by an undo or by a new topic of that name";
 
 /// The passes of one run, from a directory or a server.
 pub(crate) struct BackupPass<'a> {

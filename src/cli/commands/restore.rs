@@ -125,7 +125,11 @@ pub(crate) fn run(
 
     copy_time::note(context);
     note_restored_retention(context);
-    rescue::check_intact(from).map_err(|failure| failure.about(from))?;
+    match rescue::check_intact(from) {
+        // The restore has warned of such a log.
+        Err(failure) if args.accept_loss && failure.code == "log_missing" => {}
+        checked => checked.map_err(|failure| failure.about(from))?,
+    }
     note_promotion(context);
     context.note(&format!(
         "`proglog -d {} serve` serves it; add your other flags, such as --kafka-addr",

@@ -180,7 +180,8 @@ fn hint_for_lack(log: &LogName, lack: Lack, backup: &Path) -> String {
 fn hint_for_lost_start(log: &LogName, source_start: Offset) -> String {
     format!(
         "keep your older backups, which may have the only copy of those records, and restore them from there. To give \
-         them up instead, run `proglog truncate --before {source_start}{}`, and then this backup once with --accept-loss",
+         them up instead, run `proglog truncate --before {source_start}{}`, and then this backup once with \
+         --accept-loss",
         flag(LOG, log.as_str().as_ref())
     )
 }

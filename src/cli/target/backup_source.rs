@@ -7,6 +7,7 @@ use std::path::Path;
 use super::Target;
 use super::directory::Directory;
 use crate::backup::{BackupError, Bounds, Cut, Source};
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::log::copies::backup::as_of::AsOf;
@@ -23,6 +24,19 @@ impl Target {
         undeleted: BTreeMap<LogId, Offset>,
     ) -> Target {
         Target::Directory(Directory::to_restore(root, reader, undeleted))
+    }
+
+    /// Tells a default log that has lost all segments, and has only its bounds left, from a directory without a log.
+    fn explain_absence(&self, log: &LogEntry, failure: Failure) -> Failure {
+        let is_absent = log.name.is_default() && failure.code == "no_such_log";
+        match self.root() {
+            Some(root) if is_absent && log_dir::is_log(root) => {
+                let message =
+                    format!("the segments of the default log are missing from {}", root.display());
+                Failure::new(Exit::Damaged, "log_missing", message).hint("put those files back")
+            }
+            _ => failure,
+        }
     }
 
     fn undeleted_start(&self, log: &LogEntry) -> Option<Offset> {
@@ -115,7 +129,8 @@ impl Source for Target {
     }
 
     fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, BackupError> {
-        let bounds = self.bounds(log, seen)?;
+        let bounds =
+            self.bounds(log, seen).map_err(|failure| self.explain_absence(log, failure))?;
         // The files of a node may still have truncated records, which the catalog's `trimmed_to` leaves out.
         // The catalog is read last, since a server changes it before it evicts.
         // The default log can be read without a catalog, and then has no evicted records.

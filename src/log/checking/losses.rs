@@ -172,7 +172,8 @@ fn ends_with_cluster_record(dir: &LogDir) -> Result<bool, LogError> {
         let store = dir.open_file(&path, Access::Read)?;
         let end = store.len().map_err(failed)?.min(MAX_FRAME_BYTES);
         let first = RecordPosition { offset: files.base, position: Position(0) };
-        let is_standalone = match Pack::open(&store, files.base).map_err(failed)? {
+        let pack = Pack::open(&store, files.base).map_err(failed)?;
+        let is_standalone = match pack {
             Some(_) => Ok(false),
             None => read_frame_at(&store, first, end).map(|frame| frame.batch.raft_index == 0),
         };
@@ -182,7 +183,8 @@ fn ends_with_cluster_record(dir: &LogDir) -> Result<bool, LogError> {
             Ok(true) => break,
             Ok(false) => {
                 return match view(dir) {
-                    Err(LogError::Corrupt(_)) => Ok(true),
+                    // Standalone logs and backups have packs, too, so a pack alone proves nothing.
+                    Err(LogError::Corrupt(_)) => Ok(pack.is_none()),
                     view => Ok(last_batch(&view?)?.is_some_and(|id| id.index > 0)),
                 };
             }

@@ -321,7 +321,8 @@ fn recover_all(
     Ok(plan)
 }
 
-/// If all damage consists of missing stores: the base offset of the last segment that lacks its own, or that they follow.
+/// If all damage consists of missing stores: the base offset of the last segment that lacks its store, or is followed
+/// by a gap.
 fn last_before_hole(recovery: &Recovery) -> Option<Offset> {
     let is_of_file = |damage: &Corruption| {
         matches!(damage.reason, CorruptReason::Missing { .. } | CorruptReason::NoStore)

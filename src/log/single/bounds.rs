@@ -74,11 +74,15 @@ impl Bounds {
         }
     }
 
-    fn write(self, dir: &LogDir, access: Access) -> Result<(), LogError> {
-        let bytes = item::encode(KIND, |message| {
+    fn encode(self) -> Result<Vec<u8>, LogError> {
+        item::encode(KIND, |message| {
             message.number(3, self.first.0);
             message.number(4, self.end.0);
-        })?;
+        })
+    }
+
+    fn write(self, dir: &LogDir, access: Access) -> Result<(), LogError> {
+        let bytes = self.encode()?;
         let path = dir.bounds_path();
         let file = dir.open_file(&path, access)?;
         fs::write_full(&*file, &bytes, 0).map_err(|error| LogError::io("write", &path, error))
@@ -111,10 +115,7 @@ impl Bounds {
 
     /// Like [`Bounds::save`], but the file stays, so a kill doesn't erase what it proves. Returns it for a sync.
     pub(in crate::log) fn overwrite(self, dir: &LogDir) -> Result<Arc<dyn StorageFile>, LogError> {
-        let bytes = item::encode(KIND, |message| {
-            message.number(3, self.first.0);
-            message.number(4, self.end.0);
-        })?;
+        let bytes = self.encode()?;
         let path = dir.bounds_path();
         let file = match dir.open_unshared(&path) {
             Err(error) if error.is_not_found() => dir.open_file(&path, Access::CreateNew)?,

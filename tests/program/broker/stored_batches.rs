@@ -25,7 +25,8 @@ pub(super) fn files_in(dir: &Path) -> Vec<PathBuf> {
     let list = |dir: &Path| {
         std::fs::read_dir(dir).expect("a directory").map(|it| it.expect("an entry").path())
     };
-    let topic = list(&dir.join("logs")).find(|path| path.to_string_lossy().contains(TOPIC));
+    let folder = format!("/logs/{TOPIC}@");
+    let topic = list(&dir.join("logs")).find(|path| path.to_string_lossy().contains(&folder));
     list(&topic.expect("the topic")).collect()
 }
 

@@ -322,6 +322,33 @@ fn a_new_backup_keeps_the_lost_start_of_its_source_until_that_is_accepted() {
 }
 
 #[test]
+fn a_lost_start_stays_in_an_unfinished_copy() {
+    let place = backed_up();
+    remove_matching(&folder(&place, "copy", "t"), "0.");
+    fs::write(path(&place, "copy/incomplete"), "").expect("written");
+    place.run_bare("-d copy truncate --log t --before 0").success();
+    assert_fails(place.run("backup copy"), 3, "has lost its oldest segments");
+}
+
+#[test]
+fn a_backup_without_the_folder_of_a_log_can_be_restored_without_that_log() {
+    let place = backed_up();
+    remove(&folder(&place, "copy", "t"));
+    assert_eq!(restored_with_loss(&place, "t"), [0; 0]);
+    assert_eq!(offsets_in(&path(&place, "restored"))["@default"].len(), 6);
+}
+
+#[test]
+fn a_backup_that_lacks_a_segment_before_its_packs_is_not_taken_for_a_node() {
+    let place = backed_up();
+    remove_matching(&folder(&place, "copy", "t"), "2.");
+    grow(&place, "t", 4);
+    assert_eq!(place.run("backup copy --compress").exit, Some(3));
+    let said = place.run_bare("-d copy verify --log t").stdout;
+    assert!(said.contains("missing_records") && !said.contains("cluster"), "{said}");
+}
+
+#[test]
 fn a_standby_goes_on_although_its_only_log_lacks_its_start() {
     let place = Place::new();
     grow(&place, "@default", 4);
@@ -369,5 +396,5 @@ fn a_backup_after_an_undo_names_that_as_a_cause() {
         place.run(&format!("{words}{}", to(&server))).success();
     }
     let said = place.run(&format!("backup copy{}", to(&server))).stderr;
-    assert!(said.contains("t was replaced in the source, by `topics restore`"), "{said}");
+    assert!(said.contains("t was replaced in the source, by an undo"), "{said}");
 }

@@ -168,7 +168,7 @@ fn the_partitions_of_a_topic_share_the_writes_of_the_catalog() {
     assert_eq!(call_kafka(address, 19, &topic, 4), [0, 0]);
     assert_eq!(n_names(), 1 + N_PARTITIONS as usize);
     assert_eq!(call_kafka(address, 20, &[0; 4], 2), [0, 0]);
-    assert_eq!(n_names(), 1);
+    assert_eq!(n_names(), 2, "only the catalog and the ids of the deleted logs stay");
     assert_eq!(place.run("logs list --output json").success().lines().count(), 1);
     // Most of these bytes are messages. With a write for each log, there would be 2 MB.
     let n_bytes = bytes_written(server.pid());
@@ -207,5 +207,5 @@ fn changes_of_topics_and_logs_do_not_rewrite_the_catalog_and_outlive_a_kill() {
     let listed = place.run("logs list --output json").success();
     let kept = listed.lines().filter(|log| log.contains("kept") && log.contains("1000000"));
     assert_eq!((kept.count(), listed.lines().count()), (3, 5), "LOST: {listed}");
-    assert_eq!(fs::read_dir(place.log().join("logs")).expect("a folder").count(), 5);
+    assert_eq!(fs::read_dir(place.log().join("logs")).expect("a folder").count(), 6);
 }

@@ -19,7 +19,8 @@ async fn expect(servers: &Servers, number: usize, line: &str, body: &str, status
 }
 
 fn n_log_dirs(dir: &Path) -> usize {
-    fs::read_dir(dir.join("logs")).map_or(0, Iterator::count)
+    let entries = fs::read_dir(dir.join("logs")).into_iter().flatten().flatten();
+    entries.filter(|entry| entry.path().is_dir()).count()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

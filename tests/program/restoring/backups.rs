@@ -74,6 +74,9 @@ fn a_copy_that_ends_before_its_own_cursor_is_rejected() {
     for file in ["0.store", "0.index"] {
         fs::write(folder_of(&scene.source, "t").join(file), "").expect("emptied");
     }
+    // The backups of older versions have no bounds, so only the cursor shows the loss.
+    let bounds = "18446744073709551615.index.new";
+    fs::remove_file(folder_of(&scene.source, "t").join(bounds)).expect("removed");
     assert_rejected(&scene.restore("t"), "incomplete_copy");
     assert_rejected(
         &scene.source.run_bare("--dir new restore log --output json"),
@@ -88,6 +91,7 @@ fn a_copy_that_ends_before_its_own_cursor_is_rejected() {
     for file in ["0.store", "0.index"] {
         fs::write(folder.join(file), "").expect("emptied");
     }
+    fs::remove_file(folder.join(bounds)).expect("removed");
     let init = original.run_bare("--dir warned cluster init --node-name a");
     assert!(init.stderr.contains("the copy of t is incomplete"), "{}", init.stderr);
 }
@@ -114,7 +118,7 @@ fn a_restore_says_that_it_brings_back_truncated_records() {
     let id =
         document(scene.source.run("topics describe t --output json"))["logs"][0]["log_id"].clone();
     let noted = fs::read_to_string(scene.source.log().join("logs/source-starts")).expect("a file");
-    assert_eq!(noted, format!("{} 5 0\n", id.as_str().expect("an id")));
+    assert_eq!(noted, format!("{} 5 0 0\n", id.as_str().expect("an id")));
 }
 
 #[test]

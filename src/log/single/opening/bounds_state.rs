@@ -26,18 +26,26 @@ impl KeptBounds {
         if !listing.has_bounds {
             return Ok(KeptBounds::default());
         }
-        // A node's checkpoint has the bounds of its logs, and a copy that isn't finished may be cut back.
-        if config.commit != CommitPolicy::OnAppend || dir.is_in_incomplete_copy() {
+        // A node's checkpoint has the bounds of its logs.
+        if config.commit != CommitPolicy::OnAppend {
             return Bounds::remove(dir).map(|()| KeptBounds::default());
         }
         let found = Bounds::load(dir)?;
         let oldest = listing.segments.first();
+        let lost_start =
+            found.zip(oldest).and_then(|(found, oldest)| found.missing_before(oldest.base));
+        if dir.is_in_incomplete_copy() {
+            // A copy that isn't finished may be cut back, so only a lost start counts.
+            let Some(lost) = &lost_start else {
+                return Bounds::remove(dir).map(|()| KeptBounds::default());
+            };
+            let found = Some(Bounds::without_end(lost.start));
+            return Ok(KeptBounds { found, is_kept: true, lost_start });
+        }
         // A caller that starts a new log behind the old one's end uses no offset twice.
         if oldest.is_none() && found.is_some_and(|found| found.end <= config.initial_offset) {
             return Bounds::remove(dir).map(|()| KeptBounds::default());
         }
-        let lost_start =
-            found.zip(oldest).and_then(|(found, oldest)| found.missing_before(oldest.base));
         Ok(KeptBounds { found, is_kept: true, lost_start })
     }
 
