@@ -14,6 +14,7 @@ from shop import Shop, in_order, latest
 
 FLAGS = ["--kafka-addr={kafka}", "--bucket-interval=500ms", "--compact-delay=0s"]
 EVICTED = ["orders", "orders~2", "payments", "payments~1"]
+GAP = 10_000_000
 
 
 def commands_of(heading: str) -> list[str]:
@@ -106,7 +107,9 @@ def destroy_and_restore(evicts: bool) -> None:
         restore(nodes, url, flags)
         assert all(first_local_offset(nodes.address("c", "http"), log) for log in EVICTED), "packs were DOWNLOADED"
         expect_records(shop)
-        assert (shop.topic_settings(), shop.offsets("billing")) == before, "settings or offsets have CHANGED"
+        # An offset at the end of its partition has moved past the gap.
+        offsets = [offset - GAP if offset >= GAP else offset for offset in shop.offsets("billing")]
+        assert (shop.topic_settings(), offsets) == before, "settings or offsets have CHANGED"
         assert shop.offsets("payers")[0] == 30, "not the offset of the last COMMITTED transaction"
 
         shop.restart()
