@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::error::BackupError;
 use crate::log::LogEntry;
+use crate::log::copies::backup::as_of::AsOf;
 
 /// Gets the notes and the progress of a run. Warnings go to `tracing`.
 pub(crate) trait Observer: Sync {
@@ -17,6 +18,9 @@ pub(crate) trait Observer: Sync {
 
     /// Gets logs that make up whole topics of the source, so that the caller can point out a missing partition.
     fn note_topics(&self, logs: &[LogEntry]);
+
+    /// Gets the copy's time after each pass, even if the copy has no place to store it.
+    fn note_time(&self, _: &AsOf) {}
 
     /// Is called when the first pass begins to copy, with the number of offsets that the backup lacks.
     fn begin_progress(&self, n_offsets: u64);

@@ -323,10 +323,11 @@ impl<'a> BackupPass<'a> {
 
         self.write_cut(cut, &finished)?;
         self.mark_finished(&names, &excluded, &finished)?;
-        if lost_catalog.is_none() {
-            as_of.has_stored_access |= cut.has_stored_access;
-            self.store_time(as_of, &names, &excluded, &finished, outcome)?;
-        }
+        as_of.has_stored_access |= cut.has_stored_access;
+        let stored_time = match lost_catalog {
+            None => self.store_time(as_of, &names, &excluded, &finished, outcome),
+            Some(_) => Ok(()),
+        };
         if has_transactions {
             cut::note_failed(outcome);
             cut::note_missing_ids(cut, &finished, outcome);
@@ -335,6 +336,8 @@ impl<'a> BackupPass<'a> {
         self.pack_decided(&finished, is_first, outcome)?;
         deletion::report_passed_cursors(&finished, outcome);
         losses::report_lacking(&mut finished, outcome);
+        // A full disk may have refused the time, and needs the packing above most.
+        stored_time?;
         self.ensure_id(outcome)?;
         self.clear_access(&catalog, outcome)?;
         self.session().finish_first_copy(&catalog, outcome)?;

@@ -7,7 +7,7 @@ use super::{Client, ClientError};
 use crate::log::{FrameForm, Frames, Offset};
 use crate::wire::extended;
 
-/// How many large responses a backup waits for at once.
+/// How many large responses a backup waits for at once. `src/backup/pass/lanes.rs` sets that limit.
 const MAX_LARGE_TRANSFERS: u32 = 4;
 
 impl Client {

@@ -65,7 +65,7 @@ impl BackupPass<'_> {
         as_of.deleted.retain(|log| catalog.get(log).is_ok());
         as_of.stalled.retain(|log| self.options.selects(log));
         as_of.stalled.extend(stalled);
-        self.own(self.backup.put_as_of(&as_of))
+        self.put_time(&as_of)
     }
 
     /// Notes a log that has kept the whole backup at its previous cut.
@@ -73,7 +73,13 @@ impl BackupPass<'_> {
         let mut as_of = self.backup.as_of().unwrap_or_default();
         as_of.time_us = self.time_of_stalled(&BTreeSet::from([log.clone()]));
         as_of.stalled.insert(log.clone());
-        self.own(self.backup.put_as_of(&as_of))
+        self.put_time(&as_of)
+    }
+
+    fn put_time(&self, as_of: &AsOf) -> Result<(), BackupError> {
+        self.own(self.backup.put_as_of(as_of))?;
+        self.observer.note_time(as_of);
+        Ok(())
     }
 
     /// The copy's previous time, unless that didn't include one of these logs.

@@ -27,6 +27,7 @@ use crate::backup::{BackupPass, Options, open_destination};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::copy_time;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
@@ -43,7 +44,8 @@ code 0 means that the records between the printed offsets are synced. A log that
 others. DEST has each transaction whole or not at all. `proglog restore` copies a backup back.
 
 `proglog -d DEST info` shows the time up to which DEST lacks no record. A log that fails holds that
-time back, and so does one that DEST has and a run leaves out. Such a log has stalled.
+time back, and so does one that DEST has and a run leaves out. Such a log has stalled. A copy
+with nothing but the default log stores no time.
 
 For --log and --exclude, the name of a topic means all its partitions, and NAME~N only partition N.
 With --kafka, both take only whole topics. --log counts only on the command line, not in PROGLOG_LOG or
@@ -85,7 +87,8 @@ pub(crate) struct BackupArgs {
 
     /// With --follow: serve the copy's age and the number of its stalled logs at /metrics, without a login
     #[cfg(feature = "program")]
-    #[arg(long, value_name = "HOST:PORT", value_parser = ListenAddress::parse)]
+    #[arg(long, env = "PROGLOG_METRICS_ADDR", value_name = "HOST:PORT")]
+    #[arg(value_parser = ListenAddress::parse)]
     metrics_addr: Option<ListenAddress>,
 
     /// Leave this log or topic out, and its copy in DEST as it is; repeatable
@@ -183,12 +186,13 @@ pub(crate) fn run(
             reads_directory = true;
         }
 
+        run.time.set(copy_time::read(path).unwrap_or_default());
         #[cfg(feature = "program")]
         let _port = match &args.metrics_addr {
-            Some(address) if args.follow => Some(MetricsPort::open(address, path, context)?),
+            Some(address) if args.follow => Some(MetricsPort::open(address, &run.time, context)?),
             _ => None,
         };
-        let _watch = args.follow.then(|| AgeWatch::start(path)).transpose()?;
+        let _watch = args.follow.then(|| AgeWatch::start(&run.time)).transpose()?;
         let log = &LogName::default();
         let source =
             &mut args.server.lasting_target(&context.root, log, args.follow, &run.signals)?;

@@ -55,9 +55,14 @@ pub(crate) fn stalled(as_of: &AsOf) -> Option<String> {
     Some(format!("the {logs} {verb} stalled{}", others.unwrap_or_default()))
 }
 
-/// The time and the stalled logs, to follow words such as "the copy is".
+/// The time, what the copy leaves out, and the stalled logs, to follow words such as "the copy is".
 pub(crate) fn sentence(as_of: &AsOf) -> String {
-    let time = describe(as_of, now_us());
+    let mut time = describe(as_of, now_us());
+    let excluded = Vec::from_iter(as_of.excluded.iter().map(|log| log.as_str()));
+    time.extend(as_of.only.as_ref().map(|only| format!(", for {only} only")));
+    time.extend(
+        named_up_to("log", &excluded, MAX_NAMED_LOGS).map(|logs| format!(", without the {logs}")),
+    );
     match stalled(as_of) {
         Some(stalled) => format!("{time}; {stalled}"),
         None => time,

@@ -161,6 +161,36 @@ fn a_copy_has_no_time_unless_its_source_is_known_to_be_current() {
 }
 
 #[test]
+fn a_narrowed_copy_says_what_it_leaves_out() {
+    let place = backed_up();
+    for (dir, flags, words) in [
+        ("a", "--exclude clicks", "without the log clicks"),
+        ("b", "--log orders", "for orders only"),
+    ] {
+        place.run(&format!("backup {dir} {flags}")).success();
+        let said = place.run_bare(&format!("-d {dir} info")).success();
+        assert!(said.contains(words), "{said}");
+    }
+}
+
+/// The Go original must not open a directory with the folder `logs`.
+#[test]
+fn a_copy_of_only_the_default_log_gets_no_folder_but_its_follower_knows_its_age() {
+    let place = Place::new();
+    place.run_with("append", b"1\n").success();
+    let follower = Follower::start(&place, "");
+    poll_until("the copy has an age", PAUSE, || follower.metric("age_seconds").is_finite());
+    drop(follower);
+
+    place.run("backup copy").success();
+    place.run_bare("-d restored restore copy").success();
+    place.run_bare("-d copy append").success();
+    for dir in ["copy", "restored"] {
+        assert!(!place.log().with_file_name(dir).join("logs").exists(), "{dir}");
+    }
+}
+
+#[test]
 fn a_topic_that_the_source_has_deleted_has_not_stalled() {
     let place = backed_up();
     place.run("topics delete clicks --yes").success();
@@ -226,6 +256,7 @@ fn a_follower_warns_while_its_source_hangs() {
 #[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_is_cut_off_never_advances_the_time() {
     let servers = Servers::start().await;
+    servers.run(0, "topics create orders").await.expect("created");
     for is_leader in [true, false] {
         servers.append(&["record"]).await;
         let leader = servers.leader().await;

@@ -1,12 +1,13 @@
 //! Warns while the copy of `backup --follow` is old. It has a thread of its own, since a pass may hang in a call.
 
-use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::cli::reporting::copy_time;
 use crate::cli::reporting::failure::{Failure, failed};
+use crate::locks::Mutex;
 use crate::log::copies::backup::as_of::AsOf;
 use crate::text::time::now_us;
 
@@ -18,20 +19,37 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(5 * 60);
 /// slow passes would each bring a warning.
 const YOUNG_AGE: Duration = Duration::from_secs(10);
 
+/// A time that is further ahead than this comes from a clock that has been set back since.
+const MAX_AHEAD_US: u64 = 60_000_000;
+
+/// The copy's time as of the last pass, for the threads that report it.
+#[derive(Clone, Default)]
+pub(super) struct SharedTime(Arc<Mutex<AsOf>>);
+
+impl SharedTime {
+    pub(super) fn set(&self, as_of: AsOf) {
+        *self.0.lock() = as_of;
+    }
+
+    pub(super) fn get(&self) -> AsOf {
+        self.0.lock().clone()
+    }
+}
+
 /// The thread ends when this is dropped.
 pub(super) struct AgeWatch {
     _alive: mpsc::Sender<()>,
 }
 
 impl AgeWatch {
-    pub(super) fn start(backup: &Path) -> Result<AgeWatch, Failure> {
-        let backup = backup.to_owned();
+    pub(super) fn start(time: &SharedTime) -> Result<AgeWatch, Failure> {
+        let time = time.clone();
         let (alive, ended) = mpsc::channel();
         let watch = move || {
             let begun = Instant::now();
             let mut warnings = Warnings::default();
             while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let as_of = copy_time::read(&backup).unwrap_or_default();
+                let as_of = time.get();
                 if let Some(warning) = warnings.next(&as_of, age(&as_of), begun.elapsed()) {
                     tracing::warn!("{warning}");
                 }
@@ -43,9 +61,11 @@ impl AgeWatch {
     }
 }
 
-/// `None` if the copy has no time.
+/// `None` if the copy has no time, or one that can't be right.
 pub(super) fn age(as_of: &AsOf) -> Option<Duration> {
-    as_of.time_us.map(|time_us| Duration::from_micros(now_us().saturating_sub(time_us)))
+    let now_us = now_us();
+    let time_us = as_of.time_us.filter(|time_us| time_us.saturating_sub(now_us) <= MAX_AHEAD_US)?;
+    Some(Duration::from_micros(now_us.saturating_sub(time_us)))
 }
 
 /// Decides when to warn.
@@ -62,12 +82,20 @@ impl Warnings {
             self.warned_at.take()?;
             return Some("the copy has caught up with its source".to_owned());
         }
-        let is_due = self.warned_at.is_none_or(|last| running >= last + WARNING_INTERVAL);
+        // A copy of a node's directory never gets a time, so one warning is enough before the first pass that has one.
+        let repeats = as_of.last_pass_us.is_some();
+        let is_due =
+            self.warned_at.is_none_or(|last| repeats && running >= last + WARNING_INTERVAL);
         if age.unwrap_or(running) < OLD_AGE || !is_due {
             return None;
         }
 
         self.warned_at = Some(running);
+        if !repeats && as_of.stalled.is_empty() {
+            let cause =
+                "its first pass hasn't finished, or its source is a directory without a time";
+            return Some(format!("nothing tells how current the copy is: {cause}"));
+        }
         let cause = match as_of.stalled.is_empty() {
             true => ". Its source can't be reached, is slow to copy, or isn't current itself",
             false => "",
@@ -85,7 +113,7 @@ mod tests {
         let mut warnings = Warnings::default();
         let says = |second: &u64| {
             let age = age_at(*second).map(Duration::from_secs);
-            warnings.next(&AsOf::default(), age, Duration::from_secs(*second)).is_some()
+            warnings.next(&AsOf::at(1), age, Duration::from_secs(*second)).is_some()
         };
         (1..700).filter(says).collect()
     }
@@ -96,6 +124,21 @@ mod tests {
         assert_eq!(said_at(Some), [30, 330, 630]);
         assert_eq!(said_at(|_| None), [30, 330, 630]);
         assert_eq!(said_at(|second| Some(3600 + second)), [1, 301, 601]);
+    }
+
+    #[test]
+    fn a_copy_that_never_gets_a_time_gets_one_warning() {
+        let mut warnings = Warnings::default();
+        let said = (1..700).filter_map(|second| {
+            warnings.next(&AsOf::default(), None, Duration::from_secs(second))
+        });
+        assert_eq!(said.count(), 1);
+    }
+
+    #[test]
+    fn a_time_from_a_clock_that_was_set_back_is_no_young_one() {
+        assert_eq!(age(&AsOf::at(now_us() + 60 * MAX_AHEAD_US)), None);
+        assert!(age(&AsOf::at(now_us())).is_some());
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,10 +15,9 @@ use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
-use super::age_watch::age;
+use super::age_watch::{SharedTime, age};
 use crate::cli::commands::serve::{CANNOT_LISTEN, ListenAddress};
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::copy_time;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
@@ -41,7 +39,7 @@ pub(super) struct MetricsPort {
 impl MetricsPort {
     pub(super) fn open(
         address: &ListenAddress,
-        backup: &Path,
+        time: &SharedTime,
         context: &Context,
     ) -> Result<MetricsPort, Failure> {
         let cannot_listen = |error: io::Error| {
@@ -54,30 +52,30 @@ impl MetricsPort {
             runtime.block_on(TcpListener::bind(&addresses[..])).map_err(cannot_listen)?;
         let bound = listener.local_addr().map_err(cannot_listen)?;
         context.note(&format!("the copy's age is at http://{bound}/metrics"));
-        runtime.spawn(accept(listener, backup.into()));
+        runtime.spawn(accept(listener, time.clone()));
         Ok(MetricsPort { _runtime: runtime })
     }
 }
 
-async fn accept(listener: TcpListener, backup: Arc<Path>) {
+async fn accept(listener: TcpListener, time: SharedTime) {
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
         let Ok((stream, _)) = listener.accept().await else {
             sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        let backup = Arc::clone(&backup);
+        let time = time.clone();
         tokio::spawn(async move {
-            serve(stream, backup).await;
+            serve(stream, time).await;
             drop(slot);
         });
     }
 }
 
 /// Serves one request.
-async fn serve(stream: TcpStream, backup: Arc<Path>) {
+async fn serve(stream: TcpStream, time: SharedTime) {
     let service = service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
-        std::future::ready(Ok::<_, Infallible>(respond(request.uri().path(), &backup)))
+        std::future::ready(Ok::<_, Infallible>(respond(request.uri().path(), &time)))
     });
     let connection = http1::Builder::new()
         .keep_alive(false)
@@ -88,13 +86,13 @@ async fn serve(stream: TcpStream, backup: Arc<Path>) {
     let _ = timeout(CONNECTION_TIMEOUT, connection).await;
 }
 
-fn respond(path: &str, backup: &Path) -> Response<String> {
+fn respond(path: &str, time: &SharedTime) -> Response<String> {
     if path != "/metrics" {
         let mut response = Response::new("this port serves only /metrics\n".to_owned());
         *response.status_mut() = StatusCode::NOT_FOUND;
         return response;
     }
-    let as_of = copy_time::read(backup).unwrap_or_default();
+    let as_of = time.get();
     let mut response = Response::new(standby_metrics(age(&as_of), as_of.stalled.len()));
     let content_type = HeaderValue::from_static(ExpositionFormat::Classic.content_type());
     response.headers_mut().insert(CONTENT_TYPE, content_type);

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 
+use super::age_watch::SharedTime;
 use super::report;
 use crate::backup::{self, BackupError, Observer, Options, Outcome, Session};
 use crate::cli::reporting::context::Context;
@@ -19,6 +20,7 @@ use crate::cli::system::stop::Stop;
 use crate::locks::Mutex;
 use crate::log::LogEntry;
 use crate::log::copies::backup::BackupDir;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::text::error_class::ErrorClass;
 
 /// The pause between two passes of `--follow`.
@@ -30,6 +32,7 @@ pub(super) struct Run<'a> {
     pub(super) signals: Stop,
     /// The same signals, as the engine asks for them.
     pub(super) stop: backup::Stop,
+    pub(super) time: SharedTime,
     bar: Mutex<ProgressBar>,
 }
 
@@ -41,7 +44,13 @@ impl<'a> Run<'a> {
     pub(super) fn new(context: &'a Context, signals: Stop) -> Run<'a> {
         let watched = signals.clone();
         let stop = backup::Stop::when(move || watched.check().is_err());
-        Run { context, signals, stop, bar: Mutex::new(ProgressBar::hidden()) }
+        Run {
+            context,
+            signals,
+            stop,
+            time: SharedTime::default(),
+            bar: Mutex::new(ProgressBar::hidden()),
+        }
     }
 
     pub(super) fn session<'s>(
@@ -154,6 +163,10 @@ impl Observer for Run<'_> {
 
     fn note_topics(&self, logs: &[LogEntry]) {
         note_holes(logs.iter().map(|log| &log.name), self.context);
+    }
+
+    fn note_time(&self, as_of: &AsOf) {
+        self.time.set(as_of.clone());
     }
 
     fn begin_progress(&self, n_offsets: u64) {

@@ -3,6 +3,8 @@
 //! Invariants
 //! - The time was read before the source's catalog, and is stored after the copy's. So a crash leaves an older time,
 //!   never a newer one.
+//! - The folder `logs/` is never created for these files, since the Go original can open only a directory without it.
+//!   So a copy with nothing but the default log states no time.
 //! - A damaged file means an unknown time. Older versions ignore the file.
 
 use std::collections::BTreeSet;
@@ -132,11 +134,9 @@ impl CatalogReader {
             folder.dir.remove_if_there(&folder.dir.path.join(FILE))?;
             folder.dir.sync()?;
         }
-        if self.is_unserved_backup() {
+        if self.is_unserved_backup() && folder.exists()? {
             // A full disk must not stop a server. Without the file, backups of this directory merely have no time.
-            let _ = folder
-                .create(&folder.dir)
-                .and_then(|()| write_notes(folder, SERVED_FILE, [].into_iter()));
+            let _ = write_notes(folder, SERVED_FILE, [].into_iter());
         }
         Ok(as_of)
     }
@@ -151,7 +151,7 @@ impl BackupDir {
     pub(crate) fn put_as_of(&self, as_of: &AsOf) -> Result<(), LogError> {
         let folder = &self.logs.catalog().file.folder;
         if !folder.exists()? {
-            folder.create(&folder.dir)?;
+            return Ok(());
         }
         write_notes(folder, FILE, [as_of.encode()].into_iter())
     }
