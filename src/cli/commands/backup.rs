@@ -186,7 +186,7 @@ pub(crate) fn run(
             reads_directory = true;
         }
 
-        run.time.set(copy_time::read(path).unwrap_or_default());
+        run.time.set(copy_time::read(path));
         #[cfg(feature = "program")]
         let _port = match &args.metrics_addr {
             Some(address) if args.follow => Some(MetricsPort::open(address, &run.time, context)?),

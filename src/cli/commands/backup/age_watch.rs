@@ -22,16 +22,16 @@ const YOUNG_AGE: Duration = Duration::from_secs(10);
 /// A time that is further ahead than this comes from a clock that has been set back since.
 const MAX_AHEAD_US: u64 = 60_000_000;
 
-/// The copy's time as of the last pass, for the threads that report it.
+/// The copy's time as of the last pass, for the threads that report it. `None` if it has stated nothing.
 #[derive(Clone, Default)]
-pub(super) struct SharedTime(Arc<Mutex<AsOf>>);
+pub(super) struct SharedTime(Arc<Mutex<Option<AsOf>>>);
 
 impl SharedTime {
-    pub(super) fn set(&self, as_of: AsOf) {
+    pub(super) fn set(&self, as_of: Option<AsOf>) {
         *self.0.lock() = as_of;
     }
 
-    pub(super) fn get(&self) -> AsOf {
+    pub(super) fn get(&self) -> Option<AsOf> {
         self.0.lock().clone()
     }
 }
@@ -50,7 +50,8 @@ impl AgeWatch {
             let mut warnings = Warnings::default();
             while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 let as_of = time.get();
-                if let Some(warning) = warnings.next(&as_of, age(&as_of), begun.elapsed()) {
+                let age = as_of.as_ref().and_then(age);
+                if let Some(warning) = warnings.next(as_of.as_ref(), age, begun.elapsed()) {
                     tracing::warn!("{warning}");
                 }
             }
@@ -77,30 +78,34 @@ struct Warnings {
 
 impl Warnings {
     /// What to say about a copy of this `age`, after the command has run for `running`.
-    fn next(&mut self, as_of: &AsOf, age: Option<Duration>, running: Duration) -> Option<String> {
+    fn next(
+        &mut self,
+        as_of: Option<&AsOf>,
+        age: Option<Duration>,
+        running: Duration,
+    ) -> Option<String> {
         if age.is_some_and(|age| age < YOUNG_AGE) {
             self.warned_at.take()?;
             return Some("the copy has caught up with its source".to_owned());
         }
-        // A copy of a node's directory never gets a time, so one warning is enough before the first pass that has one.
-        let repeats = as_of.last_pass_us.is_some();
-        let is_due =
-            self.warned_at.is_none_or(|last| repeats && running >= last + WARNING_INTERVAL);
-        if age.unwrap_or(running) < OLD_AGE || !is_due {
+        // No pass gets a time from a node's directory, or from a backup that has none, so one warning is enough.
+        let is_timeless =
+            as_of.is_some_and(|it| it.last_pass_us.is_none() && it.stalled.is_empty());
+        let is_due = |last: Duration| !is_timeless && running >= last + WARNING_INTERVAL;
+        if age.unwrap_or(running) < OLD_AGE || !self.warned_at.is_none_or(is_due) {
             return None;
         }
 
         self.warned_at = Some(running);
-        if !repeats && as_of.stalled.is_empty() {
-            let cause =
-                "its first pass hasn't finished, or its source is a directory without a time";
-            return Some(format!("nothing tells how current the copy is: {cause}"));
-        }
-        let cause = match as_of.stalled.is_empty() {
-            true => ". Its source can't be reached, is slow to copy, or isn't current itself",
-            false => "",
-        };
-        Some(format!("the copy is behind: it is {}{cause}", copy_time::sentence(as_of)))
+        let cause = "Its source can't be reached, is slow to copy, or isn't current itself";
+        Some(match as_of {
+            None => format!("the copy has no time yet, since no pass has finished. {cause}"),
+            Some(_) if is_timeless => "the copy has no time, since its source states none".into(),
+            Some(as_of) if as_of.stalled.is_empty() => {
+                format!("the copy is behind: it is {}. {cause}", copy_time::sentence(as_of))
+            }
+            Some(as_of) => format!("the copy is behind: it is {}", copy_time::sentence(as_of)),
+        })
     }
 }
 
@@ -113,7 +118,9 @@ mod tests {
         let mut warnings = Warnings::default();
         let says = |second: &u64| {
             let age = age_at(*second).map(Duration::from_secs);
-            warnings.next(&AsOf::at(1), age, Duration::from_secs(*second)).is_some()
+            warnings
+                .next(age.map(|_| AsOf::at(1)).as_ref(), age, Duration::from_secs(*second))
+                .is_some()
         };
         (1..700).filter(says).collect()
     }
@@ -130,7 +137,7 @@ mod tests {
     fn a_copy_that_never_gets_a_time_gets_one_warning() {
         let mut warnings = Warnings::default();
         let said = (1..700).filter_map(|second| {
-            warnings.next(&AsOf::default(), None, Duration::from_secs(second))
+            warnings.next(Some(&AsOf::default()), None, Duration::from_secs(second))
         });
         assert_eq!(said.count(), 1);
     }

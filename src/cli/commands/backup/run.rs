@@ -166,7 +166,7 @@ impl Observer for Run<'_> {
     }
 
     fn note_time(&self, as_of: &AsOf) {
-        self.time.set(as_of.clone());
+        self.time.set(Some(as_of.clone()));
     }
 
     fn begin_progress(&self, n_offsets: u64) {
