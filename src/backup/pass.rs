@@ -522,6 +522,16 @@ impl<'a> BackupPass<'a> {
         })
     }
 
+    /// Calls `work` for each item, for several at once if the source is a server.
+    fn in_lanes<I: Send, T: Send>(
+        &self,
+        items: Vec<I>,
+        outcome: &mut Outcome,
+        work: impl Fn(I, &mut Outcome) -> Result<T, BackupError> + Sync,
+    ) -> Result<Vec<T>, BackupError> {
+        lanes::run(self.options.is_concurrent, self.stop, items, outcome, work)
+    }
+
     /// Whether this run has yet to give this warning about a log. The caller then gives it.
     fn is_new_warning(&self, log: &LogEntry, warning: Warning) -> bool {
         self.warned.lock().insert((log.id, warning))

@@ -14,6 +14,7 @@ use super::binding::Binding;
 use super::connection::Connection;
 use super::servers::Servers;
 use super::status::{FullStatus, reject_unconfirmed};
+use super::wrong_port::{self, WrongPort};
 use super::{ClientConfig, ClientError, LogStatus, Refusal, RetryConfig};
 use crate::log::{LogId, LogName};
 use crate::service::{Offset, Record};
@@ -113,6 +114,11 @@ impl Client {
     #[must_use]
     pub fn address(&self) -> &str {
         &self.shared.address
+    }
+
+    /// The first of the listed addresses that responds to Kafka's protocol or to HTTP/1.
+    pub(crate) async fn find_wrong_port(&self) -> Option<WrongPort> {
+        wrong_port::find(self.address(), self.shared.config.tls.as_ref()).await
     }
 
     /// Returns the address of the server that gets the next call, if one can be reached.

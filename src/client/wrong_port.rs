@@ -9,7 +9,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 use tonic::codegen::http::uri::Authority;
 
-use super::Client;
 use crate::net;
 use crate::security::tls::{self, Alpn, ClientTls};
 
@@ -46,29 +45,25 @@ pub(crate) async fn expects_tls(address: &Authority) -> bool {
     response == Ok(Some(ALERT_START))
 }
 
-impl Client {
-    /// The first of the listed addresses that responds to Kafka's protocol or to HTTP/1.
-    pub(crate) async fn find_wrong_port(&self) -> Option<WrongPort> {
-        let probes = self.address().split(',').map(|address| async move {
-            let address: Authority = address.trim().parse().ok()?;
-            let purpose = timeout(TIMEOUT, self.probe(&address)).await.ok()??;
-            Some(WrongPort { address, purpose })
-        });
-        join_all(probes).await.into_iter().flatten().next()
-    }
+/// The first of these comma-separated addresses that responds to Kafka's protocol or to HTTP/1.
+pub(super) async fn find(addresses: &str, tls: Option<&Arc<ClientTls>>) -> Option<WrongPort> {
+    let probes = addresses.split(',').map(|address| async move {
+        let address: Authority = address.trim().parse().ok()?;
+        let purpose = timeout(TIMEOUT, probe(&address, tls)).await.ok()??;
+        Some(WrongPort { address, purpose })
+    });
+    join_all(probes).await.into_iter().flatten().next()
+}
 
-    async fn probe(&self, address: &Authority) -> Option<&'static str> {
-        let tls = self.shared.config.tls.as_ref();
-        let response: Option<ResponseStart> = exchange(address, tls, &api_versions()).await;
-        if response.is_some_and(|response| response[4..8] == CORRELATION_ID) {
-            return Some("Kafka's clients");
-        }
-        let request =
-            format!("GET /livez HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-        let response: ResponseStart = exchange(address, tls, request.as_bytes()).await?;
-        // A proxy for gRPC may speak HTTP/1, too. While its server is down, it responds with a status of 5xx.
-        (response.starts_with(b"HTTP/1.") && !response.ends_with(b" 5")).then_some("HTTP")
+async fn probe(address: &Authority, tls: Option<&Arc<ClientTls>>) -> Option<&'static str> {
+    let response: Option<ResponseStart> = exchange(address, tls, &api_versions()).await;
+    if response.is_some_and(|response| response[4..8] == CORRELATION_ID) {
+        return Some("Kafka's clients");
     }
+    let request = format!("GET /livez HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+    let response: ResponseStart = exchange(address, tls, request.as_bytes()).await?;
+    // A proxy for gRPC may speak HTTP/1, too. While its server is down, it responds with a status of 5xx.
+    (response.starts_with(b"HTTP/1.") && !response.ends_with(b" 5")).then_some("HTTP")
 }
 
 fn api_versions() -> Vec<u8> {

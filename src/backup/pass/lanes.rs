@@ -6,8 +6,8 @@
 use std::panic::resume_unwind;
 use std::thread;
 
-use super::BackupPass;
 use crate::backup::error::BackupError;
+use crate::backup::observer::Stop;
 use crate::backup::outcome::Outcome;
 use crate::locks::{Condvar, Mutex};
 
@@ -19,50 +19,49 @@ const MAX_SHARE_BYTES: u64 = 2 << 20;
 /// Four large transfers fill the connection's window. More would only take memory, and time out on a slow link.
 const BUDGET_BYTES: u64 = 4 * MAX_SHARE_BYTES;
 
-impl BackupPass<'_> {
-    /// Calls `work` for each item. The results, and what `work` adds to its outcome, keep the order of the items. After
-    /// a failure no further item is begun, and those in progress are finished.
-    pub(super) fn in_lanes<I: Send, T: Send>(
-        &self,
-        items: Vec<I>,
-        outcome: &mut Outcome,
-        work: impl Fn(I, &mut Outcome) -> Result<T, BackupError> + Sync,
-    ) -> Result<Vec<T>, BackupError> {
-        let n_lanes = if self.options.is_concurrent { N_LANES.min(items.len()) } else { 1 };
-        let waiting = Mutex::new(Some(items.into_iter().enumerate()));
-        let take_next = || waiting.lock().as_mut()?.next();
-        let lane = || {
-            let mut done = Vec::new();
-            while let Some((position, item)) = take_next() {
-                let mut of_item = Outcome::default();
-                let result = self.stop.check().and_then(|()| work(item, &mut of_item));
-                if result.is_err() {
-                    *waiting.lock() = None;
-                }
-                done.push((position, result, of_item));
+/// Calls `work` for each item. The results, and what `work` adds to its outcome, keep the order of the items. After
+/// a failure no further item is begun, and those in progress are finished.
+pub(super) fn run<I: Send, T: Send>(
+    is_concurrent: bool,
+    stop: &Stop,
+    items: Vec<I>,
+    outcome: &mut Outcome,
+    work: impl Fn(I, &mut Outcome) -> Result<T, BackupError> + Sync,
+) -> Result<Vec<T>, BackupError> {
+    let n_lanes = if is_concurrent { N_LANES.min(items.len()) } else { 1 };
+    let waiting = Mutex::new(Some(items.into_iter().enumerate()));
+    let take_next = || waiting.lock().as_mut()?.next();
+    let lane = || {
+        let mut done = Vec::new();
+        while let Some((position, item)) = take_next() {
+            let mut of_item = Outcome::default();
+            let result = stop.check().and_then(|()| work(item, &mut of_item));
+            if result.is_err() {
+                *waiting.lock() = None;
             }
-            done
-        };
-
-        let mut done = thread::scope(|scope| {
-            // At the limit of threads, those that have started do all the work.
-            let spawn = |_| thread::Builder::new().spawn_scoped(scope, lane).ok();
-            let helpers = Vec::from_iter((1..n_lanes).map_while(spawn));
-            let mut done = lane();
-            for helper in helpers {
-                done.extend(helper.join().unwrap_or_else(|panic| resume_unwind(panic)));
-            }
-            done
-        });
-
-        done.sort_by_key(|(position, ..)| *position);
-        let mut results = Vec::new();
-        for (_, result, of_item) in done {
-            outcome.add(of_item);
-            results.push(result);
+            done.push((position, result, of_item));
         }
-        results.into_iter().collect()
+        done
+    };
+
+    let mut done = thread::scope(|scope| {
+        // At the limit of threads, those that have started do all the work.
+        let spawn = |_| thread::Builder::new().spawn_scoped(scope, lane).ok();
+        let helpers = Vec::from_iter((1..n_lanes).map_while(spawn));
+        let mut done = lane();
+        for helper in helpers {
+            done.extend(helper.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        }
+        done
+    });
+
+    done.sort_by_key(|(position, ..)| *position);
+    let mut results = Vec::new();
+    for (_, result, of_item) in done {
+        outcome.add(of_item);
+        results.push(result);
     }
+    results.into_iter().collect()
 }
 
 /// Limits the size of the transfers that run at the same time: many small ones, or a few large ones.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::certificates;
 use super::error::{KafkaError, bad_config};
-use super::login::LoginHistory;
+use super::login_history::LoginHistory;
 use super::properties::{Jaas, Properties};
 use super::token_command::TokenCommand;
 use crate::client::address::is_loopback;

@@ -8,7 +8,7 @@
 //! - `types`, `error`: what the calls take and return
 //! - `properties`, `config`, `certificates`: the properties file of Kafka's tools or of kcat
 //! - `flag_login`: TLS and the login by proglog's own flags, instead of that file
-//! - `connection`, `login`, `token_command`: one connection to one broker
+//! - `connection`, `login`, `login_history`, `token_command`: one connection to one broker
 //! - `brokers`, `layout`, `retries`: the connections to a cluster, the leaders of partitions, and when to try again
 //! - `topics`, `groups`, `reading`, `access`: the operations
 //! - `calls`: their blocking form
@@ -32,6 +32,7 @@ mod flag_login;
 mod groups;
 mod layout;
 mod login;
+mod login_history;
 pub(crate) mod properties;
 mod reading;
 mod retries;
