@@ -141,5 +141,6 @@ fn n_too_old(sealed: &[SegmentFacts], oldest_us: u64) -> Option<usize> {
     sealed.iter().rposition(is_too_old).map(|last| last + 1)
 }
 
-#[cfg(all(test, feature = "program"))]
+#[cfg(test)]
+#[cfg(feature = "program")]
 mod tests;

@@ -87,6 +87,7 @@ impl BackupPass<'_> {
             }
             let is_whole = catalog.logs_of_topic(&topic).all(|log| kept_ids.contains(&log.id));
             let (kind, name) = if is_whole { ("topic", &topic) } else { ("log", &log.name) };
+            let command = format!("{kind}s delete");
             let words = if name.as_str().starts_with('-') {
                 format!("--yes -- {name}")
             } else {
@@ -94,7 +95,7 @@ impl BackupPass<'_> {
             };
             tracing::warn!(
                 "{kind} {name} isn't pruned: the source lacks it, but has no record of deleting it, so this may be \
-                 its only copy. If it was deleted, `proglog -d {} {kind}s delete {words}` removes it from the backup",
+                 its only copy. If it was deleted, `proglog -d {} {command} {words}` removes it from the backup",
                 quoted(self.path.as_os_str())
             );
             if is_whole {

@@ -77,7 +77,7 @@ fn only_the_last_compacted_log_removes_the_mark_and_each_undoes_its_own_part() {
 
         // The mark doesn't make this a first copy, which has no cut to keep.
         let name = LogName::new("kv").unwrap();
-        let numbers = Numbers::new(5, [].into_iter(), Vec::new(), 0);
+        let numbers = Numbers::new(5, [], Vec::new(), 0);
         backup.put_first_numbers(&name, &numbers).unwrap();
         assert!(backup.catalog().unwrap().get(&name).unwrap().numbers.is_unused());
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::dir::{BACKUP_ID_FILE, LogDir};
 use crate::log::base::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::base::types::Offset;
@@ -278,6 +278,15 @@ impl CatalogReader {
             );
         }
         Ok(())
+    }
+
+    /// Whether `backup` has written this directory, and nothing shows that it has been served since. A backup stores no
+    /// cursor beyond the end of its log.
+    pub(crate) fn is_backup(&self) -> bool {
+        let root = &self.file.folder.root;
+        root.fs.is_dir(&root.path.join(BACKUP_ID_FILE)).is_ok()
+            && self.check_standalone().is_ok()
+            && self.load().is_ok_and(|catalog| !catalog.has_own_transactional_ids())
     }
 
     /// Rejects the directory of a cluster's node, where a cursor would be known to one node only.

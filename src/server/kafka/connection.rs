@@ -308,15 +308,21 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
     }
 
-    async fn serve(&mut self, (bytes, mut reservation): Frame) -> Result<(), End> {
-        let started = Instant::now();
-        if self.shutdown.is_requested() || started >= self.login.deadline || self.login.is_revoked()
-        {
-            return Err(End::Quiet);
-        }
+    /// Whether the connection has to end instead of serving another request.
+    fn has_to_close(&self, now: Instant) -> bool {
         // A node of an older version has appeared since the client asked for the API versions. Closing the connection
         // makes the client ask again.
-        if self.offered_protocol.is_some_and(|offered| offered > self.broker.offered_protocol()) {
+        let has_stale_versions =
+            self.offered_protocol.is_some_and(|offered| offered > self.broker.offered_protocol());
+        self.shutdown.is_requested()
+            || now >= self.login.deadline
+            || self.login.is_revoked()
+            || has_stale_versions
+    }
+
+    async fn serve(&mut self, (bytes, mut reservation): Frame) -> Result<(), End> {
+        let started = Instant::now();
+        if self.has_to_close(started) {
             return Err(End::Quiet);
         }
 

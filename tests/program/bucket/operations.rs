@@ -94,9 +94,8 @@ fn a_new_directory_on_a_used_bucket_exits_and_its_hint_brings_the_records_back()
 
     let restored = server.run(command_in(&said));
     assert_eq!(restored.exit, Some(0), "{}", restored.stderr);
-    let new = Serving::start(
-        &mut server.command(&format!("{} {ANY_PORTS}", command_in(&restored.stderr))),
-    );
+    let serve = command_in(restored.stderr.lines().last().expect("a note"));
+    let new = Serving::start(&mut server.command(&format!("{serve} {ANY_PORTS}")));
     assert_eq!(server.run(&format!("--log t read --server {}", new.grpc)).success(), lines(ALL));
     server.run(&format!("bucket flush --server {}", new.grpc)).success();
 }

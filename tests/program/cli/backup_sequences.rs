@@ -210,8 +210,7 @@ fn a_lost_end_of_a_backup_is_reported_and_copied_again() {
 fn a_lost_end_that_the_source_lacks_stays_reported_until_it_is_accepted() {
     let truncate = |place: &Place| drop(place.run("truncate --log t --before end").success());
     let go_back = |place: &Place| restore(place, "older");
-    let causes: [(&dyn Fn(&Place), i32); 2] = [(&truncate, 4), (&go_back, 3)];
-    for (cause, exit) in causes {
+    for (cause, exit) in [(&truncate as &dyn Fn(&Place), 4), (&go_back, 3)] {
         let place = filled();
         place.run("backup older").success();
         grow(&place, "t", 2);

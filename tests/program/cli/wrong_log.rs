@@ -335,7 +335,7 @@ fn a_lost_first_segment_fails_only_what_needs_the_whole_compacted_log() {
     server.stop(Signal::TERM);
     place.run("read --topic prices").success();
     assert!(place.run("backup copy").stderr.contains("the source has lost offsets 0 to 1"));
-    place.run("backup copy").success();
+    assert_eq!(place.run("backup copy").exit, Some(3));
     assert_eq!(place.run("read --topic prices --latest").exit, Some(3));
     let other = Place::new();
     let server = other.serve();

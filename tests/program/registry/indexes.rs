@@ -29,8 +29,8 @@ fn text_of(client: &Client<'_>, id: u64) -> Value {
 /// The message in `Event` that Java's client takes for this index.
 fn as_java_counts(client: &Client<'_>, id: u64, index: usize) -> String {
     let schema = text_of(client, id);
-    let mut declarations = schema["schema"].as_str().unwrap().split("message ").skip(2);
-    declarations.nth(index).unwrap().split(' ').next().unwrap().to_owned()
+    let mut declarations = schema["schema"].as_str().expect("a text").split("message ").skip(2);
+    declarations.nth(index).expect("a message").split(' ').next().expect("a name").to_owned()
 }
 
 fn n_warnings(servers: &Servers, subject: &str) -> usize {

@@ -67,13 +67,4 @@ impl CatalogReader {
     pub(crate) fn is_unfinished(&self, log: &LogEntry) -> bool {
         !log.name.is_default() && self.file.folder.log_dir(&log.name, log.id).is_marked_incomplete()
     }
-
-    /// Whether `backup` has written this directory, and nothing shows that it has been served since. A backup stores no
-    /// cursor beyond the end of its log.
-    pub(crate) fn is_backup(&self) -> bool {
-        let root = &self.file.folder.root;
-        root.fs.is_dir(&root.path.join(BACKUP_ID_FILE)).is_ok()
-            && self.check_standalone().is_ok()
-            && self.load().is_ok_and(|catalog| !catalog.has_own_transactional_ids())
-    }
 }
