@@ -77,8 +77,12 @@ fn interrupt(source: &Path, before: &MemoryDisk, offsets: Range<Offset>, check: 
             let disk = disk.after(end, random);
             examine(&disk).iter().for_each(&check);
             back_up(source, &disk, true).unwrap();
+            examine(&disk).iter().for_each(|log| assert_eq!(log.offsets, offsets));
             for log in examine(&disk.after(End::PowerCut, random)) {
-                assert!(!log.is_damaged && log.offsets == offsets, "{log:?}");
+                assert!(!log.is_damaged, "a FALSE ALARM: {log:?}");
+                // The last segment that a killed run has removed may come back.
+                assert!(log.offsets.start <= offsets.start, "LOST: {log:?}");
+                assert_eq!(log.offsets.end, offsets.end);
             }
         }
         if !was_interrupted {

@@ -356,7 +356,10 @@ impl LogCopy {
 
     /// Prepares for the removal of the records below `first`, and removes the segments before a hole.
     pub(super) fn raise_start(&mut self, first: Offset) -> Result<(), LogError> {
-        if let Some(saved) = self.bounds.saved.filter(|saved| saved.first < first) {
+        // The file may have this start already, from a run that was killed before it had synced it.
+        if let Some(saved) = self.bounds.saved
+            && self.first_expected() < first
+        {
             match self.save_durably(Bounds { first, ..saved }) {
                 // A full disk needs the removal most.
                 Err(error) if error.is_full_disk() => self.withdraw_bounds()?,
