@@ -345,6 +345,8 @@ fn a_lost_first_segment_fails_only_what_needs_the_whole_compacted_log() {
 
     let said = place.run_bare("restore log first");
     assert_eq!(said.exit, Some(3), "{}", said.stderr);
+    let said = place.run_bare(suggested(&said.stderr).last().expect("a hint that names verify"));
+    assert_eq!(said.exit, Some(3), "{}", said.stderr);
     place.run_bare(suggested(&said.stderr).last().expect("a hint")).success();
     place.run("read --topic prices --latest").success();
     place.run_bare("restore log second").success();
