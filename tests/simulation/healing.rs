@@ -97,8 +97,10 @@ impl Cluster {
         }
         let repairs = self.names.iter().filter_map(|name| {
             let all: Vec<_> = info.servers.iter().filter(|server| server.name == *name).collect();
+            // A leader that is fenced from its bucket says that its site may be "replaced". That node is intact.
             let is_fenced = |server: &&ServerInfo| {
-                server.problem.as_ref().is_some_and(|problem| problem.contains("replace"))
+                let problem = server.problem.as_deref().unwrap_or_default();
+                problem.replace("may have replaced", "").contains("replace")
             };
             // The status advises to replace a fenced node only once the leader reaches the other voters again.
             let must_stay = |server: &ServerInfo| {
