@@ -1,8 +1,9 @@
 # The set-up of docs/cluster.md for tests/harness/session.
 # shellcheck disable=SC2034,SC2154
 
-# Any voter may be the leader. The other columns depend on the machine and the moment.
-varies='s/^cluster [0-9a-f]{16}/cluster ID/; s/^([abc]) +(leader|follower) /\1 voter /
+# Any voter may be the leader, and the two rows of a replaced node come in either order. The other columns depend on the
+# machine and the moment.
+varies='s/^c +learner/c follower/; s/^cluster [0-9a-f]{16}/cluster ID/; s/^([abc]) +(leader|follower) /\1 voter /
     s/^([abc] +[a-z]+) +([0-9]+) .* (127[0-9.:]+)$/\1 \2 \3/; s/^NAME +ROLE .*/NAME ROLE/; s/  +/ /g'
 polled='^proglog cluster status'
 

@@ -3,7 +3,7 @@
 
 # The page's absolute paths lie in the working directory.
 proglog() { command proglog "${@/#\//$PWD/}"; }
-varies="s,$PWD,,g; s/[(].* ago[)]/(AGE)/"
+varies="s,$PWD,,g"
 may_fail=/backup/damaged
 
 {
