@@ -1,7 +1,7 @@
 //! `read --decode` shows and searches records as JSON, with schemas from a topic, a registry or a file.
 
 use std::io::{BufRead, BufReader, Write};
-use std::net::{SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -370,7 +370,13 @@ fn failing_registry(failures: &'static [&'static str]) -> (SocketAddr, Receiver<
     let (times, asked) = channel();
     let schema = format!("HTTP/1.0 200 -\r\n\r\n{}", json!({"schema": ORDER}));
     thread::spawn(move || {
-        for (n_earlier, mut stream) in listener.incoming().map(Result::unwrap).enumerate() {
+        // After a broken connection, the client checks whether the port expects TLS. That is no request.
+        let is_request = |stream: &TcpStream| {
+            let mut first = [0];
+            stream.peek(&mut first).is_ok() && first == *b"G"
+        };
+        let requests = listener.incoming().map(Result::unwrap).filter(is_request);
+        for (n_earlier, mut stream) in requests.enumerate() {
             let mut lines = BufReader::new(&stream).lines().map(Result::unwrap);
             lines.find(String::is_empty).expect("a whole request");
             times.send(Instant::now()).expect("the test is running");

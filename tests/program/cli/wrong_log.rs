@@ -72,8 +72,10 @@ const COMMANDS: &[(&str, i32, Rule)] = &[
     ("cluster init --node-name a", 3, Says("orders~2")),
 ];
 
-/// `serve` and `dev` have all logs, and don't end. The others take no directory of logs.
-const NOT_IN_THE_TABLE: &str = "serve dev bench bucket users token acl certs completions man";
+/// `serve` and `dev` have all logs, and don't end. `promote` has all logs, and reads only their ends. The others take no
+/// directory of logs.
+const NOT_IN_THE_TABLE: &str =
+    "serve dev promote bench bucket users token acl certs completions man";
 
 fn folder_of(place: &Place, log: &str) -> PathBuf {
     let mut folders = place.log().join("logs").read_dir().expect("named logs").flatten();
