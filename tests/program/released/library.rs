@@ -56,7 +56,8 @@ fn closed_types(documentation: &Value) -> Vec<String> {
         let parts = if plain["has_stripped_fields"] == false { &plain["fields"] } else { variants };
         let is_open = item["attrs"].to_string().contains("non_exhaustive");
         let path = documentation["paths"][item["id"].to_string()]["path"].as_array()?;
-        let layer = path.get(1)?.as_str()?;
+        // The layer `retention` is private, and programs get its type from `service`.
+        let layer = path.get(1)?.as_str()?.replace("retention", "service");
         let name = path.last()?.as_str()?;
         // Messages get new fields, as their format allows.
         let is_closed = parts.is_array() && !is_open && layer != "wire";
