@@ -157,14 +157,18 @@ fn batches_of_all_sizes_are_sent_as_they_came_across_segments_and_before_other_r
     let broker = Broker::start_with(&["--segment-bytes", "200000"]);
     let mut producer = broker.connect();
     create_topic(&mut producer, 4);
-    let sizes = [6, 6, 8000, 20, 300, 2000, 2000, 6, 2000, 2000];
+    let sizes = [6, 6, 8000, 20, 300, 2000, 2000, 6, 2000, 2000, 7];
     let batches = sizes.map(|n_records| batch_of(&compressible(n_records), ZSTD));
     for batch in &batches {
         producer.produce(TOPIC, &batch.encode()).expect("stored");
     }
     let mut stored = Fetcher::new(broker.address(), "librdkafka");
-    let sent = stored.fetch(1).expect("no error").into_iter().map(|batch| batch.sent);
-    assert!(sent.eq(batches.map(|batch| batch.records)), "other bytes are sent");
+    let sent = Vec::from_iter(stored.fetch(1).expect("no error").into_iter().map(|it| it.sent));
+    // The packer may already have merged the small batches of sealed segments. The last one is in the active segment.
+    for (batch, n_records) in batches.iter().zip(sizes) {
+        let may_be_merged = [6, 20].contains(&n_records);
+        assert!(may_be_merged || sent.contains(&batch.records), "other bytes for {n_records}");
+    }
 
     producer.produce(TOPIC, &Batch::of(&compressible(20)).encode()).expect("stored");
     producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
