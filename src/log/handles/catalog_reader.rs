@@ -227,7 +227,7 @@ impl CatalogReader {
         Ok(found.into_iter().filter(|(id, _)| !known.contains(id)).map(|(_, path)| path).collect())
     }
 
-    /// Those of these logs whose deletion by a user the directory has written down.
+    /// Returns the `ids` of the logs that a user has deleted, as far as the directory has recorded that.
     pub(crate) fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
         self.file.folder.deleted_among(ids)
     }
@@ -295,13 +295,19 @@ impl CatalogReader {
     }
 
     /// Keeps a server or a backup from changing the directory. Rejects that of a node.
+    ///
+    /// Readers don't take the holder for a writer. Beside one, they would ignore a lost end of the default log.
     pub(crate) fn lock(&self) -> Result<DirLock, LogError> {
         self.check_standalone()?;
         let root = &self.file.folder.root;
         match WriterLock::take(root) {
             // On a network file system, a writer's lock needs the permission to write.
             Err(LogError::Io { .. }) => exclude_writers(root),
-            lock => lock.map(DirLock::new),
+            lock => {
+                let lock = lock?;
+                lock.share(root)?;
+                Ok(DirLock::new(lock))
+            }
         }
     }
 

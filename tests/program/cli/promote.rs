@@ -168,6 +168,21 @@ fn a_copy_without_its_last_segment_needs_consent_and_reuses_none_of_its_offsets(
 }
 
 #[test]
+fn a_default_log_without_its_last_segment_needs_consent_too() {
+    let sites = Sites::new();
+    sites.append("--log @default --segment-bytes 1KiB", "old", 2);
+    sites.back_up("").success();
+    for name in ["2.store", "2.index"] {
+        fs::remove_file(sites.path("copy").join(name)).expect("removed");
+    }
+
+    assert_fails(sites.in_copy("promote --yes"), 3, "@default has lost offset 2");
+    sites.in_copy("promote --yes --accept-loss").success();
+    assert_eq!(sites.ends()[0], 3);
+    sites.in_copy("verify --all").success();
+}
+
+#[test]
 fn the_gap_covers_the_lost_offsets_of_which_only_a_cursor_knows() {
     let sites = Sites::new();
     sites.place.run("--log orders cursors set level 3").success();
