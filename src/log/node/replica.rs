@@ -229,7 +229,7 @@ impl Replica {
         Arc::clone(&self.state().durable)
     }
 
-    /// Those of these logs whose deletion this node has applied. It knows nothing of those that a snapshot has dropped.
+    /// Returns the `ids` of the logs whose deletion this node has applied. A log that a snapshot has dropped isn't one.
     pub(crate) fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
         self.folder.deleted_among(ids)
     }

@@ -11,7 +11,7 @@ use crate::log::catalog::StoredLog;
 use crate::log::index::ENTRY_BYTES;
 
 /// Removes what a log has after its end in the checkpoint, and its trimmed segments. Returns whether the index was
-/// longer, as it is in a log that was in use when its node crashed.
+/// longer, as it is in a log that was open when its node crashed.
 pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<bool, LogError> {
     let segments = dir.list()?.segments;
     for later in segments.iter().rev().take_while(|files| files.base > log.segment) {

@@ -188,11 +188,11 @@ impl Replica {
             LostDirs::of_checkpoint(&replica.folder, &replica.durable())?
                 .create(&replica.folder)?;
         }
-        let busy = replica.roll_back()?;
+        let left_open = replica.roll_back()?;
         let logs = Vec::from_iter(replica.state().logs.values().cloned());
         logs.iter().for_each(|log| log.adopt_stores(&log.segments()));
         replica.open_default_and(&damaged)?;
-        replica.open_for_replay(&busy)?;
+        replica.open_for_replay(&left_open);
         replica.replay()?;
         Ok(replica)
     }
@@ -207,9 +207,10 @@ impl Replica {
     }
 
     /// Opens as many of these logs as may stay open. Opening a log syncs, and the replay would do that one by one.
-    fn open_for_replay(&self, busy: &[LogId]) -> Result<(), LogError> {
-        let logs = busy.iter().take(self.config.max_open_logs).filter_map(|id| self.log(*id));
-        overlap_syncs(&Vec::from_iter(logs), |log| self.with_log(log, |_| Ok(())))
+    fn open_for_replay(&self, ids: &[LogId]) {
+        let logs = ids.iter().take(self.config.max_open_logs).filter_map(|id| self.log(*id));
+        // A damaged log must stop the start only if the replay needs it, and the replay then fails by itself.
+        let _ = overlap_syncs(&Vec::from_iter(logs), |log| self.with_log(log, |_| Ok(())));
     }
 
     /// Makes sure that the WAL continues from the checkpoint's last entry. Right after a snapshot was installed, the
@@ -234,15 +235,15 @@ impl Replica {
     }
 
     /// Returns the directory to the state of the checkpoint: removes all records, logs and files that the checkpoint
-    /// doesn't list. Returns the logs that were in use when the node crashed.
+    /// doesn't list. Returns the logs that were open when the node crashed.
     fn roll_back(&self) -> Result<Vec<LogId>, LogError> {
         self.finish_replacements()?;
         let checkpoint = self.durable();
         let raft = RaftDir::of(&self.folder.root);
-        let busy = Mutex::new(Vec::new());
+        let left_open = Mutex::new(Vec::new());
         overlap_syncs(&Vec::from_iter(checkpoint.catalog.stored_logs()), |log| {
             if roll_back(&self.folder.log_dir(&log.name, log.id), &checkpoint.logs[&log.id])? {
-                busy.lock().push(log.id);
+                left_open.lock().push(log.id);
             }
             Ok(())
         })?;
@@ -261,7 +262,7 @@ impl Replica {
                 .dir
                 .remove_if_there(&self.folder.dir.path.join(FileKind::Catalog.name()))?;
         }
-        Ok(mem::take(&mut *busy.lock()))
+        Ok(mem::take(&mut *left_open.lock()))
     }
 
     /// Applies the entries that are known to be committed.

@@ -12,7 +12,8 @@ use super::node::{self, apply_all, follow, for_each_end, receive, restart};
 use super::random::Random;
 use super::snapshots::copy;
 use crate::log::base::simulated::disk_call::Call;
-use crate::log::fs::FileSystem;
+use crate::log::base::system::fs::write_full;
+use crate::log::fs::{Access, FileSystem};
 use crate::log::node::replica::{Command, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
 use crate::log::{LogId, Offset};
@@ -179,6 +180,25 @@ fn a_log_whose_creation_met_a_full_disk_is_created_later() {
     cut_often(&disk, &history);
 }
 
+#[test]
+fn a_damaged_log_that_the_replay_does_not_need_lets_the_node_start_after_a_crash() {
+    let mut history = History::empty();
+    history.push(vec![history::create(LogId(1), "idle")]);
+    history.push(vec![history::append(LogId(1), 0, 2)]);
+    let disk = MemoryDisk::new(true);
+    let replica = node::create(&disk);
+    (0..2).try_for_each(|_| receive(&replica, &history)).unwrap();
+    apply_all(&replica).and_then(|()| replica.checkpoint()).unwrap();
+
+    let crashed = disk.after(End::Killed, &mut Random::new(1));
+    let outcomes = replica.log(LogId(1)).unwrap().dir.path.join("outcomes");
+    let file = crashed.open(&outcomes, Access::CreateNew).unwrap();
+    write_full(&*file, b"these are no outcomes", 0).unwrap();
+
+    let restarted = node::open(&crashed).unwrap();
+    assert!(restarted.with_log(&restarted.log(LogId(1)).unwrap(), |_| Ok(())).is_err());
+}
+
 /// Counts the syncs of logs that the calling thread does during `work`, and those of other threads.
 fn count_syncs(disk: &MemoryDisk, work: impl FnOnce()) -> [usize; 2] {
     let caller = thread::current().id();
@@ -186,9 +206,12 @@ fn count_syncs(disk: &MemoryDisk, work: impl FnOnce()) -> [usize; 2] {
     let counted = Arc::clone(&counts);
     disk.intercept(move |call, path| {
         if matches!(call, Call::Sync | Call::SyncDir) && path.starts_with("/node/logs") {
-            counted[usize::from(thread::current().id() != caller)].fetch_add(1, Ordering::Relaxed);
-            // The disk is slow, so that no thread does all the work before the others have started.
-            thread::sleep(Duration::from_millis(1));
+            let is_caller = thread::current().id() == caller;
+            counted[usize::from(!is_caller)].fetch_add(1, Ordering::Relaxed);
+            // The caller's disk is slow, so that it takes little of the work even if the other threads start late.
+            if is_caller {
+                thread::sleep(Duration::from_millis(20));
+            }
         }
         Ok(())
     });
@@ -217,7 +240,7 @@ fn a_checkpoint_and_a_start_after_a_crash_overlap_the_syncs_of_many_logs() {
     )
     .unwrap();
     let apply_next = || receive(&replica, &history).and_then(|()| apply_all(&replica)).unwrap();
-    // With eight threads the caller does an eighth of the syncs. A step without them raises that above a quarter.
+    // A step without other threads leaves more than a quarter of all syncs to the caller.
     let is_overlapped = |[own, others]: [usize; 2]| own * 3 < others;
 
     apply_next();
