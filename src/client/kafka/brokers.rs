@@ -72,10 +72,7 @@ impl Brokers {
                 result => return result,
             }
         }
-        let logins = &self.config.logins;
-        let session = self.open(address).await.map_err(|error| logins.judge(error))?;
-        logins.note_success();
-        self.ask_in(session, query).await
+        self.ask_in(self.open(address).await?, query).await
     }
 
     async fn ask_in<Q: Query>(
@@ -90,17 +87,19 @@ impl Brokers {
 
     async fn open(&self, address: &Address) -> Result<Session, KafkaError> {
         let connect = || Connection::open(address, &self.config);
+        let logins = &self.config.logins;
         match self.config.sasl.as_deref() {
             None => Ok(Session { connection: connect().await?, renew_at: None }),
             Some(Sasl::Password(password)) => {
                 let mut connection = connect().await?;
-                let lifetime = login::with_password(&mut connection, password).await?;
+                let lifetime =
+                    logins.judge(login::with_password(&mut connection, password).await)?;
                 Ok(Session { connection, renew_at: renewal(lifetime) })
             }
             Some(Sasl::FixedToken(bytes)) => {
                 let mut connection = connect().await?;
-                let lifetime =
-                    login::with_token(&mut connection, &Token::fixed(bytes), &[]).await?;
+                let login = login::with_token(&mut connection, &Token::fixed(bytes), &[]).await;
+                let lifetime = logins.judge(login)?;
                 Ok(Session { connection, renew_at: renewal(lifetime) })
             }
             Some(Sasl::Token(TokenLogin { command, extensions })) => {
@@ -111,7 +110,7 @@ impl Brokers {
                 if login.as_ref().is_err_and(|error| !error.is_transient()) {
                     command.forget().await;
                 }
-                let lifetime = login?;
+                let lifetime = logins.judge(login)?;
                 let renew_at = renewal(lifetime).into_iter().chain(token.renew_at).min();
                 Ok(Session { connection, renew_at })
             }

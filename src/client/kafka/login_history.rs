@@ -14,21 +14,21 @@ pub(super) struct LoginHistory {
 }
 
 impl LoginHistory {
-    pub(super) fn note_success(&self) {
-        self.has_succeeded.store(true, Ordering::Relaxed);
-        self.has_warned.store(false, Ordering::Relaxed);
-    }
-
-    /// Turns a rejection into an outage if the same login has worked before. Amazon's brokers reject valid logins for a
-    /// moment, when too many clients connect or a role's keys are renewed.
-    pub(super) fn judge(&self, error: KafkaError) -> KafkaError {
+    /// Notes the result of a login. A rejection becomes an outage if the same login has worked before, because Amazon's
+    /// brokers reject valid logins for a moment, when too many clients connect or a role's keys are renewed.
+    pub(super) fn judge<T>(&self, login: Result<T, KafkaError>) -> Result<T, KafkaError> {
+        let Err(error) = login else {
+            self.has_succeeded.store(true, Ordering::Relaxed);
+            self.has_warned.store(false, Ordering::Relaxed);
+            return login;
+        };
         if error.kind != KafkaErrorKind::Login || !self.has_succeeded.load(Ordering::Relaxed) {
-            return error;
+            return Err(error);
         }
         if !self.has_warned.swap(true, Ordering::Relaxed) {
             let reason = printable(&error.message);
             tracing::warn!("{reason}; an earlier login has succeeded, so this one is retried");
         }
-        KafkaError { kind: KafkaErrorKind::Unavailable, ..error }
+        Err(KafkaError { kind: KafkaErrorKind::Unavailable, ..error })
     }
 }
