@@ -11,7 +11,8 @@ use crate::backup::mismatch;
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, KafkaErrorKind, PartitionRange};
 use crate::log::Offset;
-use crate::log::copies::backup::kafka_copy::Found;
+use crate::log::copies::backup::kafka_copy::{Found, KafkaCopy};
+use crate::text::words::offset_range;
 
 /// The search for Kafka's newest record looks at this many offsets first, and then at this many times as many.
 const WINDOW_FACTOR: u64 = 4;
@@ -74,19 +75,51 @@ fn inspect(
     partition: &mut Partition,
     number: usize,
 ) -> Result<Search, BackupError> {
-    let copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
+    let mut copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
+    admit_lost_segments(session, partition, &mut copy)?;
+    let lost_start = copy.lost_start();
     let needed_bytes = copy.size_from(partition.log_start());
     let last = Offset(copy.offsets().end.0.saturating_sub(1));
     let expects_gap = !matches!(copy.find(last), Ok(Found::Record(_)));
     let offsets = session.own(copy.finish())?;
-    partition.copy =
-        Some(CopyState { offsets: offsets.clone(), needed_bytes, ..CopyState::default() });
+    partition.copy = Some(CopyState {
+        offsets: offsets.clone(),
+        lost_start,
+        needed_bytes,
+        ..CopyState::default()
+    });
     if offsets.end > partition.progress.max_end {
         return Err(KafkaCopyError::changed(&partition.entry.name, session.path).into());
     }
     let start = offsets.start.max(partition.log_start());
     let rest = start..offsets.end.min(Offset(partition.source.last_stable)).max(start);
     Ok(Search { number, rest, newest: None, expects_gap })
+}
+
+/// Warns of a lost end, which the pass copies again. With `--accept-loss`, gives up a lost start that Kafka lacks, too.
+fn admit_lost_segments(
+    session: &Session<'_>,
+    partition: &Partition,
+    copy: &mut KafkaCopy,
+) -> Result<(), BackupError> {
+    let log = &partition.entry.name;
+    if let Some(lost) = copy.lost_end() {
+        let lost = offset_range(&lost);
+        tracing::warn!(
+            "log {log}: the backup has lost {lost}, so this run copies what Kafka has of them again"
+        );
+    }
+    if let Some(lost) = copy.lost_start()
+        && lost.end <= partition.log_start()
+        && session.options.accepts_loss
+    {
+        session.own(copy.accept_lost_start())?;
+        let lost = offset_range(&lost);
+        tracing::warn!(
+            "log {log}: the backup lacks {lost}. Kafka lacks them, too, and --accept-loss accepts that"
+        );
+    }
+    Ok(())
 }
 
 /// Reads the next window of each search from Kafka.

@@ -36,9 +36,10 @@ fn exclusion(comparison: &Comparison) -> Option<String> {
 
     // Most providers begin their names with an underscore.
     let busy = moved.clone().chain(consumed);
-    let mut names = BTreeSet::from_iter(busy.filter(|it| it.starts_with('_') && *it != SCHEMAS));
+    let names = BTreeSet::from_iter(busy.filter(|it| it.starts_with('_') && *it != SCHEMAS));
     if names.is_empty() {
-        names.extend(moved.take(1));
+        let remedy = "if only your provider writes to such a topic, leave it out with --exclude";
+        return (moved.count() > 0).then(|| remedy.to_owned());
     }
     let flags = Vec::from_iter(names.iter().map(|name| format!("--exclude {name}"))).join(" ");
     let topics = named("topic", &Vec::from_iter(names))?;

@@ -1,9 +1,10 @@
 //! One partition during a pass: what Kafka has of it, what its copy has, and whether the copy may be continued.
 
 use std::ops::Range;
+use std::path::Path;
 
-use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
+use crate::backup::error::{BackupError, Lack};
 use crate::backup::mismatch;
 use crate::backup::outcome::Copied;
 use crate::client::kafka::{Offsets, PartitionId, PartitionRange};
@@ -15,6 +16,8 @@ use crate::log::{BatchCodec, LogEntry, LogSettings, Offset};
 pub(super) struct CopyState {
     /// The offsets that are synced.
     pub(super) offsets: Range<Offset>,
+    /// The offsets before them whose segments the copy has lost.
+    pub(super) lost_start: Option<Range<Offset>>,
     /// The size of the segments with offsets that Kafka still has.
     pub(super) needed_bytes: u64,
     /// Kafka's log start offset when the copy was last pruned.
@@ -126,8 +129,10 @@ impl Partition {
 
     /// Whether the copy has to be opened for writing.
     pub(super) fn has_work(&self, prunes: bool) -> bool {
-        let is_prunable =
-            |copy: &CopyState| copy.offsets.start.max(copy.pruned_to) < self.log_start();
+        let is_prunable = |copy: &CopyState| {
+            let first = copy.lost_start.as_ref().unwrap_or(&copy.offsets).start;
+            first.max(copy.pruned_to) < self.log_start()
+        };
         self.copied().end < self.missing().end
             || (prunes && self.copy.as_ref().is_some_and(is_prunable))
     }
@@ -185,6 +190,16 @@ impl Partition {
             );
         }
         None
+    }
+
+    /// The error if the copy has lost its oldest segments. No pass can add those, but each copies the new records.
+    pub(super) fn find_lost_start(&self, backup: &Path) -> Option<BackupError> {
+        let lost = self.copy.as_ref()?.lost_start.clone()?;
+        let in_kafka = lost.start.max(self.log_start())..lost.end;
+        let (offsets, lack) =
+            if in_kafka.is_empty() { (lost, Lack::Start) } else { (in_kafka, Lack::StartInSource) };
+        let log = self.entry.name.clone();
+        Some(BackupError::LacksRecords { log, offsets, lack, backup: backup.to_owned() })
     }
 
     /// Ends the work on this partition for this pass.

@@ -9,6 +9,7 @@
 mod attempts;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use super::groups;
 use super::lanes::Lanes;
@@ -140,7 +141,7 @@ impl<'a> KafkaPass<'a> {
             self.note_copied_topics(&partitions)?;
         }
 
-        report(partitions, outcome);
+        report(partitions, session.path, outcome);
         self.finish(listing, outcome)?;
         self.session.warn_of_unfinished(is_first, outcome)
     }
@@ -367,12 +368,14 @@ impl<'a> KafkaPass<'a> {
 }
 
 /// Adds the partitions to the outcome. Failures of one kind in one topic are reported as one.
-fn report(partitions: Vec<Partition>, outcome: &mut Outcome) {
+fn report(partitions: Vec<Partition>, backup: &Path, outcome: &mut Outcome) {
     let mut failures = BTreeMap::new();
-    for Partition { entry, copy, report, failure, .. } in partitions {
+    for partition in partitions {
+        let lost_start = partition.find_lost_start(backup);
+        let Partition { entry, copy, report, failure, .. } = partition;
         outcome.may_recover |= failure.is_none();
         outcome.logs.extend(copy.map(|copy| Copied { offsets: Some(copy.offsets), ..report }));
-        let Some(failure) = failure else { continue };
+        let Some(failure) = failure.or(lost_start) else { continue };
         let kind = failures.entry((entry.name.topic_name(), failure.code().to_owned()));
         kind.and_modify(|(_, n_others)| *n_others += 1)
             .or_insert_with(|| (failure.in_log(&entry.name), 0));

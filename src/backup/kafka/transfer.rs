@@ -201,6 +201,7 @@ impl Transfer<'_> {
         });
 
         let needed_bytes = copy.size_from(start);
+        let lost_start = copy.lost_start();
         partition.largest_frame_bytes = partition.largest_frame_bytes.max(copy.largest_frame_bytes);
         let end = partition.missing().end;
         let finished = session.own(copy.finish()).map(|offsets| {
@@ -208,8 +209,13 @@ impl Transfer<'_> {
                 partition.note_end();
             }
             partition.progress.max_end = offsets.end;
-            partition.copy =
-                Some(CopyState { offsets, needed_bytes, pruned_to: start, ..CopyState::default() });
+            partition.copy = Some(CopyState {
+                offsets,
+                lost_start,
+                needed_bytes,
+                pruned_to: start,
+                ..CopyState::default()
+            });
             partition.note_checked();
         });
         packed.and(finished)

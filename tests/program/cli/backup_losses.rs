@@ -20,7 +20,7 @@ pub(super) fn path(place: &Place, name: &str) -> PathBuf {
     place.log().with_file_name(name)
 }
 
-pub(super) fn dir_of(root: &Path, log: &str) -> PathBuf {
+pub(crate) fn dir_of(root: &Path, log: &str) -> PathBuf {
     let reader = CatalogReader::open(root).expect("a directory");
     let catalog = reader.load().expect("a catalog");
     reader.path_of(catalog.logs().find(|entry| entry.name.as_str() == log).expect("a log"))
@@ -67,7 +67,7 @@ pub(super) fn remove(path: &Path) {
 }
 
 /// Removes the files of a directory whose names begin or end with one of these words.
-pub(super) fn remove_matching(dir: &Path, words: &str) {
+pub(crate) fn remove_matching(dir: &Path, words: &str) {
     for file in dir.read_dir().expect("a directory").flatten().filter(|it| it.path().is_file()) {
         let name = file.file_name().to_string_lossy().into_owned();
         if words.split(' ').any(|word| name.starts_with(word) || name.ends_with(word)) {

@@ -51,7 +51,7 @@
 //! `support` gives each test a directory, `http` sends requests.
 
 mod backup;
-mod backup_losses;
+pub(crate) mod backup_losses;
 mod backup_packs;
 mod backup_sequences;
 mod catalog;

@@ -197,6 +197,27 @@ fn the_hint_names_the_flag_that_leaves_out_a_topic_of_the_provider() {
     moving.backup("--final --exclude __canary --exclude _schemas").success();
 }
 
+#[test]
+fn the_hint_advises_leaving_out_no_topic_of_the_user_by_name() {
+    let producer = Arc::new(Mutex::new(None::<Connection>));
+    let shared = Arc::clone(&producer);
+    let moving = Move::behind_proxy(move |request| {
+        if request.api == api::FETCH
+            && let Some(kafka) = shared.lock().expect("a lock").as_mut()
+        {
+            produce(kafka, "orders", &[Record::of(b"late")]);
+        }
+        None
+    });
+    let kafka = moving.create("orders", &[]);
+    moving.fill("orders", 1);
+    *producer.lock().expect("a lock") = Some(kafka);
+
+    let error = moving.backup_fails("--final", 5, "not_final");
+    let hint = error["hint"].as_str().expect("a hint");
+    assert!(hint.contains("stop all producers") && !hint.contains("--exclude orders"), "{hint}");
+}
+
 /// A source that denies ListGroups while the returned flag is set.
 fn denying_groups() -> (Move, Arc<AtomicBool>) {
     const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;

@@ -4,6 +4,7 @@ use rustix::process::Signal;
 
 use super::support::{Move, assert_says, bounds, produce, run, start};
 use crate::broker::support::block_on;
+use crate::cli::backup_losses::{dir_of, remove_matching};
 use crate::kafka::{Commit, Member, Record};
 use crate::servers::Servers;
 
@@ -98,6 +99,30 @@ fn only_pruning_removes_what_the_source_has_removed() {
     assert_eq!(copy.topics(), ["orders"]);
     let [lowest, next] = bounds(&mut copy, "orders");
     assert!(lowest > 0 && lowest <= 5 && next == 6, "{lowest}..{next}");
+}
+
+#[test]
+fn a_copy_that_has_lost_its_first_segment_fails_and_still_gets_new_records() {
+    for remedy in ["--prune", "--accept-loss"] {
+        let moving = Move::start(&[]);
+        moving.create("orders", &[("segment.bytes", "1024")]);
+        for _ in 0..3 {
+            moving.fill("orders", 20);
+            moving.backup("").success();
+        }
+        remove_matching(&dir_of(&moving.destination(), "orders"), "0.");
+        let first = moving.copied_offsets("orders")[0];
+
+        moving.fill("orders", 1);
+        moving.backup_fails(remedy, 3, "backup_lacks_records");
+        assert_eq!(moving.copied_offsets("orders"), Vec::from_iter(first..61));
+
+        moving.kafka().delete_records("orders", first).expect("trimmed");
+        moving.backup_fails("", 3, "backup_lacks_records");
+        moving.backup(remedy).success();
+        moving.backup("").success();
+        moving.in_copy("verify --all");
+    }
 }
 
 #[test]

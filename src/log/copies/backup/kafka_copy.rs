@@ -67,7 +67,7 @@ impl BackupDir {
 
     pub(crate) fn open_kafka_copy(&self, entry: &LogEntry) -> Result<KafkaCopy, LogError> {
         let mut copy = self.open_log(entry)?;
-        copy.check_start()?;
+        copy.reject_hole()?;
         // Kafka still has the records, and decoding a pack again would take a sixth of the CPU time of the copy.
         copy.receiver.source = FrameSource::Own;
         let max_record_bytes =
@@ -87,6 +87,21 @@ impl BackupDir {
 impl KafkaCopy {
     pub(crate) fn offsets(&self) -> Range<Offset> {
         self.copy.offsets().start..self.frames.next
+    }
+
+    /// See [`LogCopy::lost_start`].
+    pub(crate) fn lost_start(&self) -> Option<Range<Offset>> {
+        self.copy.lost_start()
+    }
+
+    /// See [`LogCopy::lost_end`].
+    pub(crate) fn lost_end(&self) -> Option<Range<Offset>> {
+        self.copy.lost_end()
+    }
+
+    /// See [`LogCopy::accept_lost_start`].
+    pub(crate) fn accept_lost_start(&mut self) -> Result<(), LogError> {
+        self.copy.accept_lost_start()
     }
 
     /// The size of the segments that have offsets from `start` on.

@@ -343,9 +343,9 @@ impl LogCopy {
         self.save_durably(Bounds::without_end(self.first_expected()))
     }
 
-    /// Fails if the copy has lost a segment before its start, for a caller that can't go on then.
-    pub(super) fn check_start(&self) -> Result<(), LogError> {
-        let Some(lost) = self.lost_start() else { return Ok(()) };
+    /// Fails if the copy [has a hole](LogCopy::has_hole), for a caller that can't go on then.
+    pub(super) fn reject_hole(&self) -> Result<(), LogError> {
+        let (true, Some(lost)) = (self.has_hole(), self.lost_start()) else { return Ok(()) };
         Err(LogError::Corrupt(lost_start_damage(self.log().dir(), &lost)))
     }
 
