@@ -48,6 +48,16 @@ pub(crate) fn restore_all_of_dir(quoted_dir: &str) -> String {
     ))
 }
 
+/// The way for damage in a backup itself. A repair would give up records that its source may still have.
+pub(crate) fn for_backup(quoted_dir: &str) -> String {
+    format!(
+        "{quoted_dir} is a backup, so don't repair it while its source has these records. If only the newest segments \
+         are missing, the next `backup` copies them again. Otherwise keep it, and begin a new backup in another \
+         directory. If only segments are missing, `proglog -d NEW_DIR restore {quoted_dir} --accept-loss` restores the \
+         other records"
+    )
+}
+
 /// A backup never reads again what it has copied, so one more run completes it although its source is damaged. A
 /// restore replaces all logs, so that run has to copy all.
 fn restore_all(last_backup: &str) -> String {

@@ -25,6 +25,9 @@ impl RestoreAdvice {
         if self.topics.is_empty() {
             return Vec::new();
         }
+        if CatalogReader::open(root).is_ok_and(|reader| reader.is_unserved_backup()) {
+            return vec![remedy::for_backup(&quoted(root.as_os_str()))];
+        }
         let restore_all = match server_of(root) {
             Some(server) => remedy::restore_all_of_server(&server),
             None => remedy::restore_all_of_dir(&quoted(root.as_os_str())),

@@ -9,6 +9,8 @@ use crate::locks::Mutex;
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::types::LogError;
 use crate::log::frames::processor_slot::ProcessorSlot;
+use crate::log::segment::pack::Pack;
+use crate::log::single::bounds::Bounds;
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::segment_state::State;
 
@@ -29,12 +31,7 @@ pub(super) fn check_all(
 ) -> Result<Vec<SegmentCheck>, LogError> {
     let mut checks = Vec::new();
     for _ in 0..ATTEMPTS {
-        let mut segments = Vec::new();
-        for files in dir.list_for_reader()? {
-            if !dir.is_being_removed(files)? {
-                segments.push(files);
-            }
-        }
+        let segments = list_remaining(dir)?;
         let n_listed = segments.len();
         let check = |files| {
             examine::or_its_pack(dir, files, |files| {
@@ -47,6 +44,28 @@ pub(super) fn check_all(
         }
     }
     Ok(checks)
+}
+
+/// Lists the segments, without those that a writer is removing. It removes the index first, and only of a segment that
+/// lies before the log's start or that a pack has replaced. Any other segment has lost its index by accident.
+pub(super) fn list_remaining(dir: &LogDir) -> Result<Vec<SegmentFiles>, LogError> {
+    let is_being_removed = |files: SegmentFiles, is_oldest: bool| -> Result<bool, LogError> {
+        if files.has_index || files.next_base.is_none() {
+            return Ok(false);
+        }
+        let is_before_start =
+            is_oldest && Bounds::load(dir)?.is_none_or(|bounds| files.base < bounds.first);
+        let is_obsolete = is_before_start || Pack::covering(dir, files.base)?.is_some();
+        Ok(is_obsolete && dir.has_writer()? || dir.was_removed(files)?)
+    };
+
+    let mut remaining = Vec::new();
+    for files in dir.list_for_reader()? {
+        if !is_being_removed(files, remaining.is_empty())? {
+            remaining.push(files);
+        }
+    }
+    Ok(remaining)
 }
 
 /// Checks a segment, and again if that finds something which a writer may have caused: one that has started or ended

@@ -16,6 +16,7 @@ use crate::log::base::types::{
 use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
 use crate::log::segment::Lookup;
+use crate::log::single::bounds::Bounds;
 use crate::log::single::opening::bounds_state::KeptBounds;
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
@@ -135,6 +136,7 @@ impl Log {
         config: LogConfig,
     ) -> Result<Log, LogError> {
         let recover_segments = |dir: &LogDir, listing, bounds: &KeptBounds, config: &LogConfig| {
+            let listing = remove_indexes_of_lost_end(dir, listing)?;
             let plan = recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)?;
             let Some(last_damaged) = last_before_hole(&plan.recovery) else { return Ok(plan) };
             let mut listing = dir.list()?;
@@ -319,6 +321,19 @@ fn recover_all(
         bounds.begin_writing(dir)?;
     }
     Ok(plan)
+}
+
+/// Removes the indexes after a copy's last store, which a transfer leaves if it is cut short. The lost records can then
+/// be copied again. Those indexes stay unless the bounds prove the loss, too. Returns the new listing.
+fn remove_indexes_of_lost_end(dir: &LogDir, listing: Listing) -> Result<Listing, LogError> {
+    let last_store = listing.segments.iter().rposition(|files| files.has_store);
+    let lost = last_store.map_or(&[][..], |last| &listing.segments[last + 1..]);
+    let Some(newest) = lost.last() else { return Ok(listing) };
+    if Bounds::load(dir)?.is_none_or(|bounds| bounds.end <= newest.base) {
+        return Ok(listing);
+    }
+    lost.iter().rev().try_for_each(|files| dir.remove_segment(*files))?;
+    dir.list()
 }
 
 /// If all damage consists of missing stores: the base offset of the last segment that lacks its store, or is followed

@@ -190,12 +190,13 @@ fn a_damaged_log_is_not_pruned() {
 
 #[test]
 fn a_lost_end_of_a_backup_is_reported_and_copied_again() {
-    for (log, files, left) in
-        [("@default", "4.", 4), ("t", "4.", 4), ("@default", "0. 2. 4.", 0), ("t", "0. 2. 4.", 0)]
-    {
+    let losses = [("4.", 4), ("4.store", 4), ("0. 2. 4.", 0)];
+    for (log, (files, left)) in LOGS.into_iter().flat_map(|log| losses.map(|loss| (log, loss))) {
         let place = backed_up();
         remove_matching(&folder(&place, "copy", log), files);
         assert_eq!(verdict(&place, "copy"), Some(3), "UNNOTICED: {log} {files}");
+        let advice = place.run_bare("-d copy verify --all").stderr;
+        assert!(advice.contains("the next `backup` copies them again"), "{advice}");
         assert_eq!(restored_with_loss(&place, log), Vec::from_iter(0..left));
 
         let output = place.run("backup copy");
@@ -203,6 +204,28 @@ fn a_lost_end_of_a_backup_is_reported_and_copied_again() {
         output.success();
         assert_eq!(verdict(&place, "copy"), Some(0));
         assert_eq!(offsets_in(&path(&place, "copy")), offsets_in(&place.log()));
+    }
+}
+
+#[test]
+fn a_backup_without_any_file_of_its_default_log_is_damaged() {
+    let place = backed_up();
+    remove_matching(&path(&place, "copy"), &format!(".store .index {BOUNDS_FILE}"));
+    assert_fails(place.run_bare("-d restored restore copy"), 3, "lacks all segments of @default");
+}
+
+#[test]
+fn a_lost_index_beside_a_server_is_no_lost_record() {
+    for (log, index) in [("@default", "0.index"), ("@default", "2.index"), ("t", "2.index")] {
+        let place = filled();
+        let server = place.serve();
+        place.run(&format!("info --log {log}{}", to(&server))).success();
+        remove(&folder(&place, "log", log).join(index));
+
+        let output = place.run(&format!("verify --log {log}"));
+        assert_eq!(output.exit, Some(7), "{log} {index}: {}", output.stdout);
+        assert!(output.stdout.contains("3 segments, 6 records"), "{}", output.stdout);
+        assert_eq!(place.run(&format!("dump-index --check --log {log}")).exit, Some(7));
     }
 }
 

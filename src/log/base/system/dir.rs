@@ -368,12 +368,6 @@ impl LogDir {
         Ok(segments)
     }
 
-    /// Whether a listed segment is one that a writer is removing, or has removed since. Its index goes first.
-    pub(in crate::log) fn is_being_removed(&self, listed: SegmentFiles) -> Result<bool, LogError> {
-        let is_sealed = listed.next_base.is_some();
-        Ok(is_sealed && !listed.has_index && (self.has_writer()? || self.was_removed(listed)?))
-    }
-
     /// The identities and lengths of a segment's store and index. A writer that seals or packs it changes them.
     pub(in crate::log) fn identify_segment(&self, base: Offset) -> SegmentIdentity {
         [self.store_path(base), self.index_path(base)].map(|path| self.fs.identify(&path).ok())

@@ -119,7 +119,8 @@ impl CatalogReader {
         }
     }
 
-    fn is_unserved_backup(&self) -> bool {
+    /// Whether `backup` has written this directory, and it hasn't had a writer of its own.
+    pub(crate) fn is_unserved_backup(&self) -> bool {
         let folder = &self.file.folder;
         (may_have(&folder.root, BACKUP_ID_FILE) || may_have(&folder.root, KAFKA_SOURCE_FILE))
             && !may_have(&folder.dir, SERVED_FILE)
