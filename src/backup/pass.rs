@@ -84,7 +84,7 @@ pub(crate) struct Finished {
     is_complete: bool,
     /// The failure to report if the copy has got the new records, but lacks older ones.
     lack: Option<BackupError>,
-    /// The copy's start, if that is where its source let it begin.
+    /// The copy's start, if it lacks no older record that it should have. Later passes compare their start with it.
     begun_at: Option<Offset>,
 }
 

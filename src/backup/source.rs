@@ -36,7 +36,7 @@ pub(crate) trait Source: Sync {
     /// The id of the log that has this name now, or the error `no_such_log`.
     fn id_of(&self, name: &LogName) -> Result<LogId, BackupError>;
 
-    /// Those of these logs whose deletion by a user the source has written down.
+    /// Returns the `ids` of the logs that a user has deleted, as far as the source has recorded that.
     fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, BackupError>;
 
     /// Reads the stable offsets and then the catalog, for the logs that the caller may consume, or those that `only`

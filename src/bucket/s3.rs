@@ -265,9 +265,10 @@ fn describe(error: &Error, secrets: &[String]) -> String {
 
     let hide =
         |text: &str| secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, "…"));
+    let is_passing = |code| matches!(code, "Throttling" | "ServiceUnavailable" | "InternalFailure");
     match (code_in(&cause), cause.split_once("status code: ")) {
         // S3's errors have the root element `Error`. This one is from STS, which was asked for the keys of a role.
-        (Some(code), _) if cause.contains("<ErrorResponse") => format!(
+        (Some(code), _) if cause.contains("<ErrorResponse") && !is_passing(code) => format!(
             "Amazon's STS gives no keys for the role, and responds with {}: check AWS_ROLE_ARN, that role's trust \
              policy, and the token in AWS_WEB_IDENTITY_TOKEN_FILE",
             hide(code)

@@ -96,7 +96,7 @@ impl Client {
         logs.into_iter().map(|log| self.summary(log)).collect()
     }
 
-    /// Those of these logs whose deletion by a user the server has written down. A server before 0.1.9 names none.
+    /// Returns the `ids` of the logs that the server has recorded as deleted by a user. Before 0.1.9 it records none.
     pub(crate) async fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, ClientError> {
         let mut deleted = Vec::new();
         for ids in ids.chunks(MAX_ASKED_IDS) {

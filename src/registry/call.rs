@@ -37,7 +37,7 @@ pub(super) struct Outcome {
     pub(super) body: String,
     pub(super) records: Vec<NewRecord>,
     pub(super) event: Option<Event>,
-    /// The response if the records can't be appended: a version of the schema with other message indexes.
+    /// The response if the new version can't be stored: the id of an existing one, which has other message indexes.
     pub(super) fallback: Option<String>,
 }
 

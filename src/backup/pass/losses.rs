@@ -100,6 +100,7 @@ impl BackupPass<'_> {
             let log = log.name.clone();
             return Ok(Some(BackupError::SourceLacksRecords { log, offsets, source_start }));
         }
+        // A copy that began earlier has had these records. Any other has inherited their loss from its source.
         if self.begun_at(log, copy)? < lost.end {
             return Ok(Some(self.lacks(log, lost, Lack::Start)));
         }

@@ -32,8 +32,16 @@ impl BackupPass<'_> {
         let mut starts = Vec::new();
         for log in logs.iter().filter(|log| log.has_prunable) {
             let mut copy = self.own(self.backup.open_log(&log.entry))?;
+            let had_hole = copy.has_hole();
             let offsets =
                 self.own(copy.prune(log.bounds.removed_to).and_then(|()| copy.finish()))?;
+            // The count of pruned records begins after a hole.
+            if had_hole {
+                self.observer.note(&format!(
+                    "log {}: the segments before the lost one are pruned, since the source has removed those records",
+                    log.entry.name
+                ));
+            }
             starts.push((log.entry.id, offsets.start));
         }
         Ok(starts)

@@ -146,8 +146,8 @@ impl Decider {
         mem::replace(&mut self.round, next).encode()
     }
 
-    /// Forgets the tails of closed logs if producers take too much memory. A busy leader always has rounds in flight,
-    /// so the tails that those have changed stay.
+    /// Forgets the tails of closed logs if producers take too much memory. A tail with unapplied changes is kept,
+    /// since only it knows the log's end.
     pub(super) fn limit_memory(&mut self) {
         if self.producer_bytes > MAX_TABLES_BYTES {
             let replica = &self.replica;

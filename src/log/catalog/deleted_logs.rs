@@ -50,7 +50,7 @@ impl LogsFolder {
         self.note_deleted(&Vec::from_iter(ids));
     }
 
-    /// Those of the `ids` whose deletion is written down.
+    /// Returns the `ids` that the file lists as deleted.
     pub(in crate::log) fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
         let deleted = BTreeSet::from_iter(self.read_deleted()?);
         Ok(ids.iter().copied().filter(|id| deleted.contains(id)).collect())

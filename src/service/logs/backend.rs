@@ -199,7 +199,7 @@ pub(crate) trait LogTable: Send + Sync {
         on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Vec<FileFault>, LogError>;
 
-    /// Those of these logs whose deletion by a user this server has written down.
+    /// Returns the `ids` of the logs that a user has deleted, as far as this server has recorded that.
     fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError>;
 
     /// The server's bucket, if it runs with one. Never blocks.

@@ -32,7 +32,7 @@ impl Logs {
         Ok((stable, catalog))
     }
 
-    /// Those of these logs whose deletion by a user this server has written down.
+    /// Returns the `ids` of the logs that a user has deleted, as far as this server has recorded that.
     pub(crate) async fn deleted_among(&self, ids: Vec<LogId>) -> Result<Vec<LogId>, ServiceError> {
         if self.backend.is_replicated() {
             // The caller may have learned of the deletion from another node.

@@ -125,8 +125,8 @@ impl Report<'_> {
         let returning = as_of.deleted.iter().filter(|log| self.catalog.get(log).is_ok());
         if let Some(topics) = topics_of(returning) {
             self.context.warn(&format!(
-                "the promotion brings back {topics}, which the source had deleted; `proglog topics delete` removes \
-                 a topic again"
+                "the promotion brings back {topics}, which the source no longer had, so this may be the only copy. \
+                 If a topic was deleted on purpose, `proglog topics delete` removes it again"
             ));
         }
     }

@@ -1,7 +1,7 @@
 //! The file `logs/source-starts`, in which a backup notes where its source's logs begin, if it still has older records.
 //!
-//! It also has the start that a run has given each copy, unless that is 0. That tells a copy which was begun or pruned
-//! late from one that a user has truncated.
+//! The file also has the offset at which a run has begun or pruned each copy, unless that is 0. A copy that begins
+//! later than that has lost segments, or a user has truncated it.
 //!
 //! The file only informs. Nothing is hidden or removed because of it, so a damaged line is skipped, and the
 //! next run writes it again. Older versions ignore the file.

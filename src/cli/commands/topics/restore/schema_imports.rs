@@ -34,9 +34,9 @@ pub(super) fn print(missing: &[MissingSchema], out: &mut impl Write) -> io::Resu
     }
     writeln!(
         out,
-        "If the server needs a login, put it into the URL, as in https://USER:PASSWORD@HOST:8080. For a token or a \
-         certificate, add curl's options to the first command.\n\
-         To bring the schemas back with their ids, set SCHEMA_REGISTRY_URL to the server's HTTP address, and run:"
+        "The commands below bring the schemas back with their ids. They need the server's HTTP address in \
+         SCHEMA_REGISTRY_URL, with the login if there is one, as in https://USER:PASSWORD@HOST:8080. For a token or a \
+         certificate, add curl's options to the function `send`. Set that variable, and run:"
     )?;
     commands(missing).iter().try_for_each(|command| writeln!(out, "    {command}"))
 }
