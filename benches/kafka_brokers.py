@@ -56,7 +56,8 @@ class Brokers:
         """Like `kcat`, for a producer or a consumer that is measured."""
         if not self.login:
             return self.kcat(*flags)
-        tls = ["-Xsecurity.protocol=sasl_ssl", f"-Xssl.ca.location={self.login.ca}", "-Xsasl.mechanism=SCRAM-SHA-512"]
+        # Kafka 4 rejects the SCRAM of older versions of librdkafka, which are the ones to measure.
+        tls = ["-Xsecurity.protocol=sasl_ssl", f"-Xssl.ca.location={self.login.ca}", "-Xsasl.mechanism=PLAIN"]
         user = [f"-Xsasl.username={self.login.user}", f"-Xsasl.password={self.login.password}"]
         return ["kcat", "-q", "-b", self.login.address, *tls, *user, *flags]
 

@@ -30,6 +30,8 @@ from scale import scaled
 from servers import WITH_KAFKA, Servers, running, scratch, wait_until
 
 USER = "proglog-bench"
+# Kafka takes the passwords for PLAIN from its settings, so this one is fixed.
+PASSWORD = "proglog-bench-password"
 N_RULES = scaled(10_000, least=10)
 N_PER_REQUEST = 100
 
@@ -51,15 +53,13 @@ def secured(brokers: Brokers, address: str, ca: Path) -> Iterator[Brokers]:
     rules = [rule(USER, PREFIXED, TOPIC_PREFIX, operation) for operation in (READ, WRITE)]
     rules += map(other_rule, range(N_RULES - len(rules)))
     parts = [rules[start : start + N_PER_REQUEST] for start in range(0, len(rules), N_PER_REQUEST)]
-    password = os.urandom(12).hex()
     salt = os.urandom(26)
     admin = Connection(brokers.address)
-    put_users(admin, [USER], salt, hashlib.pbkdf2_hmac("sha512", password.encode(), salt, ITERATIONS))
+    put_users(admin, [USER], salt, hashlib.pbkdf2_hmac("sha512", PASSWORD.encode(), salt, ITERATIONS))
     try:
         for part in parts:
             create_rules(admin, part)
-        brokers.login = Login(address, ca, USER, password)
-        # Kafka applies a new user a moment after its response.
+        brokers.login = Login(address, ca, USER, PASSWORD)
         probe = brokers.client("-L")
         wait_until(f"a login at {address} works", lambda: subprocess.run(probe, capture_output=True).returncode == 0)
         yield brokers
