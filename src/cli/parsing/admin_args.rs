@@ -133,7 +133,8 @@ fn failed(error: KafkaError, uses_flags: bool) -> Failure {
     let is_of_file = |hint: &String| WORDS_OF_FILE.iter().any(|word| hint.contains(word));
     let hint = match error.kind {
         KafkaErrorKind::Denied => {
-            "log in as a user who has `admin` on `*` in the server's policy file, or a stored rule for that"
+            "log in as a user whose rules allow that, or as an administrator: one of Kafka's super.users, or a user \
+             with `admin` on `*` in proglog's policy file"
         }
         _ if !uses_flags || !error.hint.as_ref().is_some_and(is_of_file) => {
             return Failure::from(&BackupError::from(error));

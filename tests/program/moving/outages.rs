@@ -1,6 +1,7 @@
 //! The command waits for a source that is being restarted or rejects logins for a while, within a bound.
 
-use std::net::TcpListener;
+use std::io::Write;
+use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -8,8 +9,9 @@ use std::thread;
 use rustix::process::Signal;
 
 use super::support::{Move, assert_says, run};
-use crate::broker::support::write_private;
+use crate::broker::support::{block_on, write_private};
 use crate::kafka::{Fields, api, code};
+use crate::servers::{Servers, own_address};
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
@@ -63,4 +65,45 @@ fn a_rejected_login_is_an_outage_only_after_one_has_succeeded() {
     assert_says(&second.stderr, "Too many connects; an earlier login has succeeded");
     second.success();
     assert_eq!(moving.copied_offsets("orders"), [0, 1]);
+}
+
+#[test]
+fn a_broker_that_expects_tls_is_no_outage_although_another_one_has_responded() {
+    let address = own_address();
+    let listener = TcpListener::bind(&address).expect("a free address");
+    thread::spawn(move || {
+        const TLS_ALERT: [u8; 7] = [0x15, 3, 3, 0, 2, 2, 0x46];
+        // The connections stay open, so that no reset overtakes the alert.
+        let alert = |client: &TcpStream| (&*client).write_all(&TLS_ALERT).is_ok();
+        listener.incoming().flatten().filter(alert).collect::<Vec<_>>()
+    });
+    let moving = Move::of(block_on(Servers::standalone(&["--advertise-kafka", &address])));
+    moving.create("orders", &[]);
+
+    let output = moving.backup("--retry-for 1s");
+    assert_says(&output.stderr, "expects TLS");
+    assert!(output.exit == Some(1) && !output.stderr.contains("retried"), "{}", output.stderr);
+}
+
+#[test]
+fn a_list_of_users_is_requested_in_the_form_that_kafka_can_deny() {
+    const DESCRIBE_USERS: i16 = 50;
+    const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
+    let moving = Move::behind_proxy(|mut request| match request.api {
+        // The server has no stored access, so it wouldn't list this API.
+        api::API_VERSIONS => {
+            let metadata = Fields::default().i16(0).i32(2).i16(api::METADATA).i16(0).i16(8);
+            Some(metadata.i16(DESCRIBE_USERS).i16(0).i16(0))
+        }
+        DESCRIBE_USERS => {
+            // The header's tagged fields are empty, and so is the length of a null array.
+            let is_null = request.body.i16() == 0;
+            let error = if is_null { -1 } else { CLUSTER_AUTHORIZATION_FAILED };
+            Some(Fields::default().i8(0).i32(0).i16(error).raw(&[0, 1, 0]))
+        }
+        _ => None,
+    });
+
+    let output = run(&format!("users list --kafka {}", moving.advertised()));
+    assert_says(&output.stderr, "denies Describe on the cluster");
 }

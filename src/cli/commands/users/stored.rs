@@ -36,7 +36,7 @@ pub(super) fn remove(admin: &Admin, name: &str) -> Result<(), Failure> {
     if existed {
         return Ok(());
     }
-    let hint = "`users list` shows the stored names; a user of the server's file is removed with --users-file";
+    let hint = "`users list` shows the stored names; a user of proglog's users file is removed with --users-file";
     Err(Failure::new(Exit::Failed, "no_such_user", format!("no user `{name}` is stored"))
         .hint(hint))
 }

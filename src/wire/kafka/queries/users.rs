@@ -22,7 +22,8 @@ impl Query for DescribeUsers {
     }
 
     fn encode(&self, out: &mut Writer) {
-        out.null_array();
+        // An empty list means all users, as null does. But Kafka 4.3 never responds to null if it denies the request.
+        out.count(0);
     }
 
     fn decode(r: &mut Reader) -> Decoded<Self::Response> {
