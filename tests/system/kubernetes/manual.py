@@ -11,16 +11,37 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 TIMEOUT_SECONDS = 300
+# What differs between runs: dates, the cluster's id, which node leads or responds, and the measurements of a status.
+VARYING = (
+    r"\w{3} \w{3} +\d+ [\d:]{8} \d{4}|\b[0-9a-f]{16}\b|proglog-\d(?= sees)"
+    r"|(?:leader|follower) .*(?= never )"
+)
 
 
-def blocks(heading: str) -> list[str]:
-    """The indented code blocks under a heading."""
+def _code(heading: str) -> list[str]:
+    """The indented code blocks under a heading. One with `$` lines has their output, too, which may have empty lines."""
     page = "".join((ROOT / "docs" / name).read_text() for name in ("kubernetes.md", "lost-site.md"))
     section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", page, re.M | re.S)
     assert section, f"the manual has no heading {heading!r}"
-    found = re.findall(r"(?:^    .*\n)+", section[1], re.M)
+    found = re.findall(r"^    \$ .*\n(?:    .*\n|\n(?=    ))*|(?:^    .*\n)+", section[1], re.M)
     assert found, f"the manual has no command under {heading!r}"
     return [textwrap.dedent(block) for block in found]
+
+
+def blocks(heading: str) -> list[str]:
+    """The code blocks under a heading, without the output that they show."""
+    return ["".join(re.findall(r"^\$ (.*\n)", block, re.M)) or block for block in _code(heading)]
+
+
+def run_and_compare(heading: str, index: int) -> None:
+    """Runs a block with `$` lines, and compares its output with the page's."""
+
+    def words(text: str) -> list[str]:
+        return re.sub(VARYING, "X", text).split()
+
+    printed = run(blocks(heading)[index])
+    shown = re.sub(r"^\$ .*\n", "", _code(heading)[index], flags=re.M)
+    assert words(printed) == words(shown), f"the page shows:\n{shown}\nbut the commands print:\n{printed}"
 
 
 def example(name: str) -> str:

@@ -18,7 +18,7 @@ from pathlib import Path
 
 import placement
 from clients import TEST_RECORD, Clients
-from manual import ROOT, blocks, example, expect_failure, port_forward, run, wait_until
+from manual import ROOT, blocks, example, expect_failure, port_forward, run, run_and_compare, wait_until
 from pods import Pods
 
 sys.path.append(str(ROOT / "tests/python"))
@@ -78,11 +78,9 @@ class Scenarios:
         print(f"    longest pause {pause:.1f} s, two pods unready for {overlap:.1f} s")
 
     def install(self) -> None:
-        _, values, install_and_test = blocks("Install")
-        self.set_values(values)
-        assert "appended 1 record" in run(install_and_test)
-        shown = run(blocks("Connect")[1])
-        assert TEST_RECORD in shown and "leader" in shown, shown
+        self.set_values(blocks("Install")[1])
+        run_and_compare("Install", 2)
+        run_and_compare("Connect", 1)
         with self.clients.load():
             self.pods.wait_ready(3)
 
