@@ -9,7 +9,9 @@ use super::{BACKUP, is_marked, pass};
 use crate::log::copies::backup::test_source::{TestSource, describe};
 use crate::log::copies::promotion::Gaps;
 use crate::log::copies::promotion_plan::PromotionStage;
-use crate::log::{CatalogReader, CursorUpdate, LogError, LogName, Offset, Verdict};
+use crate::log::{
+    CatalogReader, CursorUpdate, LogConfig, LogError, LogName, LogSet, Offset, Verdict,
+};
 
 /// The ends of the default log, `a`, `b`, `in`, and the compacted `kv`. Then the cursors `app` and `level` of `in`.
 const COPIED: ([u64; 5], [u64; 2]) = ([0, 2, 1, 9, 1], [1, 9]);
@@ -35,11 +37,12 @@ fn open(disk: &MemoryDisk) -> Result<CatalogReader, LogError> {
 
 fn promote(disk: &MemoryDisk) -> Result<(), LogError> {
     let reader = open(disk)?;
-    let _lock = reader.lock()?;
+    let lock = reader.lock()?;
     let plan = match reader.promotion_stage() {
         Some(stage) => reader.stored_plan(stage)?,
         None => {
-            let plan = reader.survey(Gaps { n_offsets: 1000, added: &[], spared: &[] })?.plan;
+            let gaps = Gaps { n_offsets: 1000, added: &[], spared: &[] };
+            let plan = reader.survey(gaps, Some(&lock))?.plan;
             reader.begin_promotion(&plan)?;
             plan
         }
@@ -114,4 +117,13 @@ fn a_promotion_that_ends_at_any_call_is_unbegun_or_unserved_and_its_repetition_l
             return assert!(n_halves > 50, "only {n_halves} ends have hit the middle");
         }
     }
+}
+
+#[test]
+fn the_lock_of_a_promotion_keeps_out_the_writers_of_named_logs() {
+    let dir = tempfile::tempdir().unwrap();
+    let open_named_logs = || LogSet::open(dir.path(), LogConfig::default());
+    drop(open_named_logs().unwrap());
+    let _lock = CatalogReader::open(dir.path()).unwrap().lock().unwrap();
+    assert!(matches!(open_named_logs(), Err(LogError::InUse { .. })));
 }

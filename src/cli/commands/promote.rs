@@ -150,7 +150,7 @@ impl Promoter<'_> {
             }
             checked => checked?,
         }
-        let Survey { plan, short } = self.survey()?;
+        let Survey { plan, short } = self.survey(None)?;
         let report = self.report(&plan, Occasion::Preview)?;
         report.print(out)?;
         report.warn_of_losses(&short, self.args.accept_loss);
@@ -165,7 +165,7 @@ impl Promoter<'_> {
         let lock = self.lock()?;
         let (plan, occasion) = match self.reader.promotion_stage() {
             Some(stage) => (self.repeated_plan(stage, out)?, Occasion::Repetition),
-            None => (self.begin()?, Occasion::Promotion),
+            None => (self.begin(&lock)?, Occasion::Promotion),
         };
         let finished = self.reader.finish_promotion(&plan, now_us());
         finished.map_err(|error| self.advise_repeating(&error))?;
@@ -202,7 +202,7 @@ impl Promoter<'_> {
     }
 
     /// Checks the topics of the flags, and makes a plan.
-    fn survey(&self) -> Result<Survey, Failure> {
+    fn survey(&self, lock: Option<&DirLock>) -> Result<Survey, Failure> {
         let PromoteArgs { gap_in, no_gap_in, .. } = self.args;
         if let Some(topic) = gap_in.iter().find(|topic| no_gap_in.contains(topic)) {
             return Err(Failure::usage(format!("--gap-in and --no-gap-in both name {topic}")));
@@ -220,7 +220,7 @@ impl Promoter<'_> {
             let failure = Failure::new(Exit::Precondition, "no_such_topic", message);
             return Err(failure.hint("`proglog topics list` shows its topics"));
         }
-        Ok(self.reader.survey(self.gaps())?)
+        Ok(self.reader.survey(self.gaps(), lock)?)
     }
 
     /// Repairs the logs that lack segments, so that they reach their known ends again.
@@ -230,7 +230,7 @@ impl Promoter<'_> {
             return Ok(());
         }
         self.check_finished()?;
-        let Survey { short, .. } = self.survey()?;
+        let Survey { short, .. } = self.survey(Some(&lock))?;
         // A repair of the default log takes that lock itself.
         drop(lock);
 
@@ -245,9 +245,9 @@ impl Promoter<'_> {
     }
 
     /// Checks a copy that nobody has begun to promote, and stores its plan.
-    fn begin(&self) -> Result<PromotionPlan, Failure> {
+    fn begin(&self, lock: &DirLock) -> Result<PromotionPlan, Failure> {
         self.check_finished()?;
-        let Survey { plan, short } = self.survey()?;
+        let Survey { plan, short } = self.survey(Some(lock))?;
         if !self.args.accept_loss {
             self.check_whole(&plan, &short)?;
         }

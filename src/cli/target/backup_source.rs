@@ -26,12 +26,11 @@ impl Target {
         Target::Directory(Directory::to_restore(root, reader, undeleted))
     }
 
-    /// Tells a default log that has lost all segments from a directory without a log, by its bounds or its backup's id.
+    /// Tells a default log that has lost all segments, and has only its bounds left, from a directory without a log.
     fn explain_absence(&self, log: &LogEntry, failure: Failure) -> Failure {
         let is_absent = log.name.is_default() && failure.code == "no_such_log";
-        let is_backup = |root| CatalogReader::open(root).is_ok_and(|reader| reader.is_backup());
         match self.root() {
-            Some(root) if is_absent && (log_dir::is_log(root) || is_backup(root)) => {
+            Some(root) if is_absent && log_dir::is_log(root) => {
                 let message =
                     format!("the segments of the default log are missing from {}", root.display());
                 Failure::new(Exit::Damaged, "log_missing", message).hint("put those files back")

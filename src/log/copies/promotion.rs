@@ -13,6 +13,7 @@ use super::backup::kept_ids::KeptIds;
 use super::promotion_plan::{PlannedLog, PromotionPlan, has_promoted_file, promoted_path};
 use super::restore::chunk::MAX_END;
 use crate::log::base::system::dir::BACKUP_ID_FILE;
+use crate::log::base::system::fs::DirLock;
 use crate::log::base::types::{CorruptReason, LogConfig, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Catalog, Cursor, LogEntry};
 use crate::log::checking::quarantine::Quarantine;
@@ -66,12 +67,17 @@ fn find_missing(log: &LogReader) -> Result<Option<Range<Offset>>, LogError> {
 }
 
 impl CatalogReader {
-    /// Plans a promotion, and changes nothing. This also works while a backup writes to the directory.
-    pub(crate) fn survey(&self, gaps: Gaps<'_>) -> Result<Survey, LogError> {
+    /// Plans a promotion, and changes nothing. Without the directory's `lock`, this also works while a backup writes.
+    pub(crate) fn survey(
+        &self,
+        gaps: Gaps<'_>,
+        lock: Option<&DirLock>,
+    ) -> Result<Survey, LogError> {
         let is_backup = self.is_backup();
         let mut survey = Survey::default();
         for entry in self.load()?.logs() {
-            let log = match self.read(entry) {
+            let read = lock.map_or_else(|| self.read(entry), |lock| self.read_locked(entry, lock));
+            let log = match read {
                 // The backup has pruned the log meanwhile.
                 Err(_) if self.load()?.find(&entry.name, Some(entry.id)).is_err() => continue,
                 read => read?,

@@ -21,7 +21,7 @@ use crate::log::checking::lost_start;
 use crate::log::checking::repair::{self, Consent, Repaired};
 use crate::log::checking::repair_plan::{Plan, RepairStep};
 use crate::log::checking::verify::{Report, verify_in};
-use crate::log::handles::reader::LogReader;
+use crate::log::handles::reader::{LogReader, Writers};
 use crate::log::log::Log;
 use crate::log::single::bounds::{Bounds, lost_start_damage};
 use crate::log::single::transactions::Outcomes;
@@ -134,6 +134,21 @@ impl CatalogReader {
     pub fn read(&self, log: &LogEntry) -> Result<LogReader, LogError> {
         let dir = existing_dir(&self.file.folder, log)?;
         LogReader::open_in(&LogDir::open(dir.fs, &dir.path)?, Some(&self.shared))
+    }
+
+    /// Like [`CatalogReader::read`], for the holder of [`CatalogReader::lock`]. That lock would pass for a writer of the
+    /// default log, beside which a reader ignores a lost or damaged end.
+    pub(in crate::log) fn read_locked(
+        &self,
+        log: &LogEntry,
+        _lock: &DirLock,
+    ) -> Result<LogReader, LogError> {
+        let dir = existing_dir(&self.file.folder, log)?;
+        LogReader::open_with(
+            &LogDir::open(dir.fs, &dir.path)?,
+            Some(&self.shared),
+            Writers::LockedOut,
+        )
     }
 
     /// Like [`LogReader::open`] for a log of this directory, without reading the catalog again.
@@ -295,19 +310,13 @@ impl CatalogReader {
     }
 
     /// Keeps a server or a backup from changing the directory. Rejects that of a node.
-    ///
-    /// Readers don't take the holder for a writer. Beside one, they would ignore a lost end of the default log.
     pub(crate) fn lock(&self) -> Result<DirLock, LogError> {
         self.check_standalone()?;
         let root = &self.file.folder.root;
         match WriterLock::take(root) {
             // On a network file system, a writer's lock needs the permission to write.
             Err(LogError::Io { .. }) => exclude_writers(root),
-            lock => {
-                let lock = lock?;
-                lock.share(root)?;
-                Ok(DirLock::new(lock))
-            }
+            lock => lock.map(DirLock::new),
         }
     }
 

@@ -48,10 +48,19 @@ const MAX_POLL: Duration = Duration::from_millis(25);
 pub struct LogReader {
     dir: LogDir,
     view: Arc<View>,
+    writers: Writers,
     has_writer: AtomicBool,
     last: Mutex<LastRefresh>,
     /// Locked after `last`.
     watching: Mutex<Watching>,
+}
+
+/// Whether another process may write to a log while it is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Writers {
+    Possible,
+    /// The reader's caller holds the lock.
+    LockedOut,
 }
 
 /// A reader's watch, and whether it is needed at each refresh.
@@ -120,6 +129,14 @@ impl LogReader {
         dir: &LogDir,
         catalog: Option<&Arc<SharedCatalog>>,
     ) -> Result<LogReader, LogError> {
+        LogReader::open_with(dir, catalog, Writers::Possible)
+    }
+
+    pub(super) fn open_with(
+        dir: &LogDir,
+        catalog: Option<&Arc<SharedCatalog>>,
+        writers: Writers,
+    ) -> Result<LogReader, LogError> {
         let mut view = View::new(&dir.path, Vec::new(), Offset(0), Offset(0));
         view.is_reopened = true;
         view.start = Some(Box::new(EvictionWatch::new(dir, catalog)));
@@ -127,12 +144,17 @@ impl LogReader {
         let reader = LogReader {
             view: Arc::new(view),
             dir: dir.clone(),
+            writers,
             has_writer: AtomicBool::new(false),
             last: Mutex::default(),
             watching: Mutex::new(Watching { is_needed: watch.is_named(), watch }),
         };
         reader.refresh()?;
         Ok(reader)
+    }
+
+    fn look_for_writer(&self) -> Result<bool, LogError> {
+        Ok(self.writers == Writers::Possible && self.dir.has_writer()?)
     }
 
     /// Whether another process had the log open for writing at the last refresh.

@@ -42,7 +42,7 @@ impl WriterLock {
         Ok(lock)
     }
 
-    /// Shows readers that nobody writes to the log, as when it is damaged. Writers stay locked out.
+    /// Shows readers that nobody writes to the log, since it is damaged. Writers stay locked out.
     pub(in crate::log) fn share(&self, dir: &LogDir) -> Result<(), LogError> {
         let shared = dir.fs.share_lock(&self.dir);
         shared.map_err(|error| LogError::io("lock", &dir.path, error))

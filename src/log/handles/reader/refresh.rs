@@ -89,7 +89,7 @@ impl LogReader {
     /// Collects what may change while a log is written: whether it has a writer, the names of all
     /// files, and the lengths of the newest two.
     fn directory_state(&self) -> Result<DirectoryState, LogError> {
-        let has_writer = self.dir.has_writer()?;
+        let has_writer = self.look_for_writer()?;
         let Listing { segments, has_outcomes, .. } = self.dir.list()?;
         let newest = segments.last().map_or(Offset(0), |files| files.base);
         let paths = [self.dir.store_path(newest), self.dir.index_path(newest)];
@@ -166,10 +166,10 @@ impl LogReader {
         let mut recovery = self.examine_and_publish(state.has_writer, clean)?;
         for _ in 1..REFRESH_ATTEMPTS {
             let is_settled = if state.has_writer {
-                state.has_writer = self.dir.has_writer()?;
+                state.has_writer = self.look_for_writer()?;
                 state.has_writer && recovery.damage.is_empty()
             } else if recovery.is_clean() {
-                state.has_writer = self.dir.has_writer()?;
+                state.has_writer = self.look_for_writer()?;
                 !state.has_writer
             } else {
                 // A writer may have come and gone meanwhile.
