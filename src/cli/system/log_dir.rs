@@ -9,7 +9,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, quoted};
 use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::node::wal::MemberLog;
-use crate::log::{self, LogError, LogReader};
+use crate::log::{self, CatalogReader, LogError, LogReader};
 
 /// The number of subdirectories that are searched for logs.
 const MAX_DIRECTORIES: usize = 1000;
@@ -113,6 +113,12 @@ pub(crate) fn failure(dir: &Path) -> Failure {
     }
 
     let name = dir.display();
+    if CatalogReader::open(dir).is_ok_and(|reader| reader.is_backup()) {
+        let message = format!("the segments of the default log are missing from the backup {name}");
+        return Failure::new(Exit::Damaged, "log_missing", message).hint(
+            "put those files back, or run the backup again while its source has the records",
+        );
+    }
     let (message, hint) = match (logs_below(dir).as_slice(), n_other_files(dir)) {
         ([], 0) => (
             format!("{name} is empty: there is no log in it"),

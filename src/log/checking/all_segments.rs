@@ -49,10 +49,11 @@ pub(super) fn check_all(
 /// Lists the segments, without those that a writer is removing. It removes the index first, and only of a segment that
 /// lies before the log's start or that a pack has replaced. Any other segment has lost its index by accident.
 pub(super) fn list_remaining(dir: &LogDir) -> Result<Vec<SegmentFiles>, LogError> {
-    let is_being_removed = |files: SegmentFiles, is_oldest: bool| -> Result<bool, LogError> {
+    let is_being_removed = |files: SegmentFiles| -> Result<bool, LogError> {
         if files.has_index || files.next_base.is_none() {
             return Ok(false);
         }
+        let is_oldest = dir.list()?.segments.first().is_none_or(|oldest| oldest.base >= files.base);
         let is_before_start =
             is_oldest && Bounds::load(dir)?.is_none_or(|bounds| files.base < bounds.first);
         let is_obsolete = is_before_start || Pack::covering(dir, files.base)?.is_some();
@@ -61,7 +62,7 @@ pub(super) fn list_remaining(dir: &LogDir) -> Result<Vec<SegmentFiles>, LogError
 
     let mut remaining = Vec::new();
     for files in dir.list_for_reader()? {
-        if !is_being_removed(files, remaining.is_empty())? {
+        if !is_being_removed(files)? {
             remaining.push(files);
         }
     }

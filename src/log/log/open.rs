@@ -326,14 +326,15 @@ fn recover_all(
 /// Removes the indexes after a copy's last store, which a transfer leaves if it is cut short. The lost records can then
 /// be copied again. Those indexes stay unless the bounds prove the loss, too. Returns the new listing.
 fn remove_indexes_of_lost_end(dir: &LogDir, listing: Listing) -> Result<Listing, LogError> {
-    let last_store = listing.segments.iter().rposition(|files| files.has_store);
-    let lost = last_store.map_or(&[][..], |last| &listing.segments[last + 1..]);
+    let n_kept = listing.segments.iter().rposition(|files| files.has_store).map_or(0, |at| at + 1);
+    let lost = &listing.segments[n_kept..];
     let Some(newest) = lost.last() else { return Ok(listing) };
-    if Bounds::load(dir)?.is_none_or(|bounds| bounds.end <= newest.base) {
+    let found = Bounds::load(dir)?;
+    if found.is_none_or(|bounds| bounds.end <= newest.base) {
         return Ok(listing);
     }
     lost.iter().rev().try_for_each(|files| dir.remove_segment(*files))?;
-    dir.list()
+    KeptBounds { found, ..KeptBounds::default() }.ensure_segment(dir, dir.list()?)
 }
 
 /// If all damage consists of missing stores: the base offset of the last segment that lacks its store, or is followed

@@ -190,7 +190,7 @@ fn a_damaged_log_is_not_pruned() {
 
 #[test]
 fn a_lost_end_of_a_backup_is_reported_and_copied_again() {
-    let losses = [("4.", 4), ("4.store", 4), ("0. 2. 4.", 0)];
+    let losses = [("4.", 4), ("4.store", 4), ("0. 2. 4.", 0), (".store", 0)];
     for (log, (files, left)) in LOGS.into_iter().flat_map(|log| losses.map(|loss| (log, loss))) {
         let place = backed_up();
         remove_matching(&folder(&place, "copy", log), files);
@@ -212,6 +212,7 @@ fn a_backup_without_any_file_of_its_default_log_is_damaged() {
     let place = backed_up();
     remove_matching(&path(&place, "copy"), &format!(".store .index {BOUNDS_FILE}"));
     assert_fails(place.run_bare("-d restored restore copy"), 3, "lacks all segments of @default");
+    assert_eq!(verdict(&place, "copy"), Some(3));
 }
 
 #[test]
