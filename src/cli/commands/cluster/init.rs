@@ -69,7 +69,7 @@ pub(super) fn run(
     writeln!(out, "{name} is a cluster of its own, {cluster}")?;
     out.flush()?;
     let start = start_line(&context.dir, name);
-    context.note(&format!("{start}; with --peer-addr 0.0.0.0:8401 other machines can join"));
+    context.note(&format!("{start}; add your other flags, and --peer-addr 0.0.0.0:8401 so that other machines can join"));
     Ok(Exit::Done)
 }
 
