@@ -165,10 +165,10 @@ fn batches_of_all_sizes_are_sent_as_they_came_across_segments_and_before_other_r
     let mut stored = Fetcher::new(broker.address(), "librdkafka");
     let sent = Vec::from_iter(stored.fetch(1).expect("no error").into_iter().map(|it| it.sent));
     // The packer may already have merged the small batches of sealed segments. The last one is in the active segment.
-    for (batch, n_records) in batches.iter().zip(sizes) {
-        let may_be_merged = [6, 20].contains(&n_records);
-        assert!(may_be_merged || sent.contains(&batch.records), "other bytes for {n_records}");
-    }
+    let whole = batches.iter().zip(sizes).filter(|(_, n_records)| ![6, 20].contains(n_records));
+    let whole = Vec::from_iter(whole.map(|(batch, _)| &batch.records));
+    let sent_whole = Vec::from_iter(sent.iter().filter(|bytes| whole.contains(bytes)));
+    assert!(sent_whole == whole, "other bytes are sent");
 
     producer.produce(TOPIC, &Batch::of(&compressible(20)).encode()).expect("stored");
     producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
