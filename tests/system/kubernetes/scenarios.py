@@ -157,7 +157,8 @@ class Scenarios:
         """All pods get new addresses at once."""
         old = self.pods.uids()
         with self.clients.load():
-            run("kubectl delete pod proglog-0 proglog-1 proglog-2")
+            # kubectl may wait forever for a pod that has come back under its name meanwhile.
+            run("kubectl delete pod proglog-0 proglog-1 proglog-2 --wait=false")
             self.pods.wait_ready(3, old)
 
     def scale_up(self) -> None:
