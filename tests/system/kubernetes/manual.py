@@ -19,7 +19,7 @@ VARYING = (
 
 
 def _code(heading: str) -> list[str]:
-    """The indented code blocks under a heading. One with `$` lines has their output, too, which may have empty lines."""
+    """The indented code blocks under a heading. One with `$` lines includes their output and its empty lines."""
     page = "".join((ROOT / "docs" / name).read_text() for name in ("kubernetes.md", "lost-site.md"))
     section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", page, re.M | re.S)
     assert section, f"the manual has no heading {heading!r}"
