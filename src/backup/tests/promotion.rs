@@ -43,7 +43,7 @@ fn promote(disk: &MemoryDisk) -> Result<(), LogError> {
         None => {
             let gaps = Gaps { n_offsets: 1000, added: &[], spared: &[] };
             let plan = reader.survey(gaps, Some(&lock))?.plan;
-            reader.begin_promotion(&plan)?;
+            reader.begin_promotion(&plan, &lock)?;
             plan
         }
     };

@@ -138,7 +138,7 @@ impl Promoter<'_> {
 
     fn preview(&self, has_writer: bool, out: &mut impl Write) -> anyhow::Result<()> {
         if let Some(stage) = self.reader.promotion_stage() {
-            let plan = self.repeated_plan(stage, out)?;
+            let plan = self.repeated_plan(stage, None, out)?;
             return Ok(self.report(&plan, Occasion::Repetition)?.print(out)?);
         }
 
@@ -164,7 +164,7 @@ impl Promoter<'_> {
 
         let lock = self.lock()?;
         let (plan, occasion) = match self.reader.promotion_stage() {
-            Some(stage) => (self.repeated_plan(stage, out)?, Occasion::Repetition),
+            Some(stage) => (self.repeated_plan(stage, Some(&lock), out)?, Occasion::Repetition),
             None => (self.begin(&lock)?, Occasion::Promotion),
         };
         let finished = self.reader.finish_promotion(&plan, now_us());
@@ -251,7 +251,7 @@ impl Promoter<'_> {
         if !self.args.accept_loss {
             self.check_whole(&plan, &short)?;
         }
-        self.reader.begin_promotion(&plan)?;
+        self.reader.begin_promotion(&plan, lock)?;
         Ok(plan)
     }
 
@@ -274,6 +274,7 @@ impl Promoter<'_> {
     fn repeated_plan(
         &self,
         stage: PromotionStage,
+        lock: Option<&DirLock>,
         out: &mut impl Write,
     ) -> anyhow::Result<PromotionPlan> {
         let plan = self.reader.stored_plan(stage)?;
@@ -282,7 +283,7 @@ impl Promoter<'_> {
             self.context.note(&format!("the promotion of {dir} has begun already, with this plan"));
             return Ok(plan);
         }
-        let Some(log) = self.reader.find_changed_since(&plan)? else {
+        let Some(log) = self.reader.find_changed_since(&plan, lock)? else {
             self.context.note(&format!("{dir} was promoted already, with this plan"));
             return Ok(plan);
         };
@@ -300,7 +301,7 @@ impl Promoter<'_> {
     fn confirm_node(&self, out: &mut impl Write) -> anyhow::Result<()> {
         let dir = &self.context.root;
         let node = StoppedServer::inspect(dir).map_err(|error| explain(&error))?;
-        let plan = self.repeated_plan(PromotionStage::Finished, out)?;
+        let plan = self.repeated_plan(PromotionStage::Finished, None, out)?;
         let name = node.membership.server.map(|server| server.name).unwrap_or_default();
         if self.args.node_name.as_ref() != Some(&name) {
             let message = format!("{} has become the node {name}", quoted(dir.as_os_str()));

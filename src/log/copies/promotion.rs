@@ -76,8 +76,7 @@ impl CatalogReader {
         let is_backup = self.is_backup();
         let mut survey = Survey::default();
         for entry in self.load()?.logs() {
-            let read = lock.map_or_else(|| self.read(entry), |lock| self.read_locked(entry, lock));
-            let log = match read {
+            let log = match self.read_under(entry, lock) {
                 // The backup has pruned the log meanwhile.
                 Err(_) if self.load()?.find(&entry.name, Some(entry.id)).is_err() => continue,
                 read => read?,
@@ -110,13 +109,17 @@ impl CatalogReader {
         Ok(survey)
     }
 
-    /// Stores a plan, after which the promotion has to be finished. The caller holds the directory's lock.
-    pub(crate) fn begin_promotion(&self, plan: &PromotionPlan) -> Result<(), LogError> {
+    /// Stores a plan, after which the promotion has to be finished.
+    pub(crate) fn begin_promotion(
+        &self,
+        plan: &PromotionPlan,
+        lock: &DirLock,
+    ) -> Result<(), LogError> {
         // No repair accepts a half-promoted directory, so each log has to prove now that it can be written. And a
         // killed backup, or another tool, may have left the records unsynced on which the plan counts.
         for entry in self.load()?.logs() {
             if entry.name.is_default() {
-                let log = self.read(entry)?;
+                let log = self.read_under(entry, Some(lock))?;
                 log.sync_before(log.append_offset())?;
             } else {
                 let log = self.open_intact(entry)?;
@@ -179,11 +182,13 @@ impl CatalogReader {
     pub(crate) fn find_changed_since(
         &self,
         plan: &PromotionPlan,
+        lock: Option<&DirLock>,
     ) -> Result<Option<LogName>, LogError> {
         let catalog = self.load()?;
         for planned in &plan.logs {
             let entry = catalog.find(&planned.name, Some(planned.id)).ok();
-            let end = entry.map(|entry| self.read(entry).map(|log| end_of(entry, &log)));
+            let end =
+                entry.map(|entry| self.read_under(entry, lock).map(|log| end_of(entry, &log)));
             if end.transpose()? != Some(planned.next_offset) {
                 return Ok(Some(planned.name.clone()));
             }

@@ -136,19 +136,16 @@ impl CatalogReader {
         LogReader::open_in(&LogDir::open(dir.fs, &dir.path)?, Some(&self.shared))
     }
 
-    /// Like [`CatalogReader::read`], for the holder of [`CatalogReader::lock`]. That lock would pass for a writer of the
-    /// default log, beside which a reader ignores a lost or damaged end.
-    pub(in crate::log) fn read_locked(
+    /// Like [`CatalogReader::read`], for a caller that may hold [`CatalogReader::lock`]. That lock would pass for a
+    /// writer of the default log, beside which a reader ignores a lost end, and the records that the index lacks.
+    pub(in crate::log) fn read_under(
         &self,
         log: &LogEntry,
-        _lock: &DirLock,
+        lock: Option<&DirLock>,
     ) -> Result<LogReader, LogError> {
         let dir = existing_dir(&self.file.folder, log)?;
-        LogReader::open_with(
-            &LogDir::open(dir.fs, &dir.path)?,
-            Some(&self.shared),
-            Writers::LockedOut,
-        )
+        let writers = if lock.is_some() { Writers::LockedOut } else { Writers::Possible };
+        LogReader::open_with(&LogDir::open(dir.fs, &dir.path)?, Some(&self.shared), writers)
     }
 
     /// Like [`LogReader::open`] for a log of this directory, without reading the catalog again.

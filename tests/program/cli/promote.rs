@@ -183,6 +183,18 @@ fn a_default_log_without_its_last_segment_needs_consent_too() {
 }
 
 #[test]
+fn a_default_log_whose_index_lags_is_promoted_with_all_its_records_and_only_once() {
+    let sites = Sites::new();
+    sites.append("--log @default", "old", 2);
+    sites.back_up("").success();
+    fs::write(sites.path("copy").join("0.index"), "").expect("emptied");
+
+    sites.in_copy("promote --yes").success();
+    sites.in_copy("promote --yes").success();
+    assert_eq!(sites.ends()[0], 3);
+}
+
+#[test]
 fn the_gap_covers_the_lost_offsets_of_which_only_a_cursor_knows() {
     let sites = Sites::new();
     sites.place.run("--log orders cursors set level 3").success();
