@@ -47,12 +47,6 @@ impl<'a, N: Network> Worker<'a, N> {
         while ended.is_ok() {
             ended = match self.live().await {
                 Err(CRASH) => Ok(()),
-                // A power cut has taken input records that the worker had read.
-                Err(code::OFFSET_OUT_OF_RANGE)
-                    if !self.client.workload.plan.keeps_plain_appends =>
-                {
-                    Ok(())
-                }
                 Err(code) if FENCED.contains(&code) => {
                     self.client.workload.ledger().counts.n_fenced += 1;
                     Ok(())
@@ -94,7 +88,6 @@ impl<'a, N: Network> Worker<'a, N> {
     /// Returns the offsets of some input records. If there are none, it appends some.
     async fn consume(&mut self, from: u64) -> Outcome<Range<u64>> {
         let topic = input_of(self.producer.worker);
-        let may_be_lost = !self.client.workload.plan.keeps_plain_appends;
         loop {
             match self.client.call(&requests::fetch(&topic, from, true)).await {
                 Ok(fetched) if fetched.next > from => {
@@ -105,7 +98,6 @@ impl<'a, N: Network> Worker<'a, N> {
                     N::sleep(RETRY_PAUSE).await;
                     continue;
                 }
-                Err(code::OFFSET_OUT_OF_RANGE) if may_be_lost => {}
                 fetched => drop(fetched?),
             }
             self.client.call(&requests::append(&topic, &vec![record("", "input"); 10])).await?;
@@ -126,6 +118,9 @@ impl<'a, N: Network> Worker<'a, N> {
             self.write(Output::Results, "", 1).await?;
         }
         self.move_offset().await?;
+        if !workload.plan.keeps_plain_appends {
+            self.check_inputs(inputs.end).await?;
+        }
         if self.stalls {
             N::sleep(Duration::from_millis(self.random.within(0..=MAX_STALL_MS))).await;
         }
@@ -170,6 +165,15 @@ impl<'a, N: Network> Worker<'a, N> {
             }
         }
         Ok(())
+    }
+
+    /// Restarts the worker if a power cut has taken the input records that it has read, since the server would set
+    /// their committed offset back. Once the offset is stored, those records are durable.
+    async fn check_inputs(&mut self, end: u64) -> Outcome<()> {
+        match self.client.call(&requests::fetch(&input_of(self.producer.worker), end, true)).await {
+            Err(code::OFFSET_OUT_OF_RANGE) => Err(CRASH),
+            fetched => fetched.map(drop),
+        }
     }
 
     async fn end(&mut self, is_commit: bool) -> Outcome<()> {
