@@ -228,6 +228,54 @@ fn a_dump_finds_no_bad_entry_if_its_segment_is_sealed_meanwhile() {
     assert_eq!(states, vec![EntryState::Ok; 200]);
 }
 
+/// Hides the index of a closed log's newest segment. The result brings it back, like a writer that has created the
+/// segment's store just before a listing, and has ended since.
+fn delay_newest_index(dir: &Path, base: u64) -> impl Fn() + Sync + use<> {
+    let path = dir.join(format!("{base}.index"));
+    let bytes = fs::read(&path).expect("an index");
+    fs::remove_file(&path).expect("removed");
+    move || {
+        if !path.exists() {
+            fs::write(&path, &bytes).expect("written");
+        }
+    }
+}
+
+#[test]
+fn a_dump_finds_an_index_that_is_newer_than_its_listing() {
+    let dir = LogDir::new();
+    let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
+    append(&log, &[b"a"]).expect("an append");
+    log.seal().expect("sealed");
+    append(&log, &[b"b"]).expect("an append");
+    log.close().expect("a clean close");
+    drop(log);
+
+    let create_index = delay_newest_index(&dir.path(), 1);
+    let mut states = Vec::new();
+    let dumped = dump_index(&dir.path(), None, &mut |entry| {
+        create_index();
+        states.push(entry.state);
+        ControlFlow::Continue(())
+    });
+    dumped.expect("a dump");
+    assert_eq!(states, vec![EntryState::Ok; 2]);
+}
+
+#[test]
+fn a_check_finds_an_index_that_is_newer_than_its_listing() {
+    let dir = LogDir::new();
+    let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
+    append(&log, &[b"a"]).expect("an append");
+    log.close().expect("a clean close");
+    drop(log);
+
+    let create_index = delay_newest_index(&dir.path(), 0);
+    let report = verify_on(Arc::new(OsFileSystem), &dir.path(), &|_| create_index());
+    let findings = report.expect("a report").findings;
+    assert!(findings.is_empty(), "{findings:?}");
+}
+
 #[test]
 fn who_waits_for_a_record_is_woken_by_it() {
     let dir = LogDir::new();

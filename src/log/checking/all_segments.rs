@@ -82,7 +82,7 @@ fn check_settled(
         let before = dir.identify_segment(files.base);
         let is_live = has_writer && files.next_base.is_none();
         let other_writer = if is_live { OtherWriter::Live } else { OtherWriter::None };
-        let mut check = check_segment(dir, files, other_writer, progress)?;
+        let mut check = check_segment(dir, files.with_index_of(&before), other_writer, progress)?;
         // The writer is about to replace the index.
         if has_writer
             && matches!(check.examined.state, State::StalePack { has_intact_outline: true })

@@ -75,6 +75,11 @@ impl SegmentFiles {
     pub(in crate::log) fn whole(base: Offset) -> Self {
         SegmentFiles { base, has_store: true, has_index: true, next_base: None }
     }
+
+    /// Adds an index that has appeared since the listing. A writer creates a segment's index after its store.
+    pub(in crate::log) fn with_index_of(self, [_, index]: &SegmentIdentity) -> Self {
+        SegmentFiles { has_index: self.has_index || index.is_some(), ..self }
+    }
 }
 
 /// The result of [`LogDir::identify_segment`]. A file that is missing has `None`.
