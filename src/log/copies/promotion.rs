@@ -178,7 +178,8 @@ impl CatalogReader {
         log.refusal().map_or(Ok(log), Err)
     }
 
-    /// Finds a log that isn't as a finished promotion has left it: it has another end, or was created or deleted.
+    /// Finds a log that isn't as a finished promotion has left it: it has another end, has lost segments, or was
+    /// created or deleted.
     pub(crate) fn find_changed_since(
         &self,
         plan: &PromotionPlan,
@@ -186,10 +187,11 @@ impl CatalogReader {
     ) -> Result<Option<LogName>, LogError> {
         let catalog = self.load()?;
         for planned in &plan.logs {
-            let entry = catalog.find(&planned.name, Some(planned.id)).ok();
-            let end =
-                entry.map(|entry| self.read_under(entry, lock).map(|log| end_of(entry, &log)));
-            if end.transpose()? != Some(planned.next_offset) {
+            let Ok(entry) = catalog.find(&planned.name, Some(planned.id)) else {
+                return Ok(Some(planned.name.clone()));
+            };
+            let log = self.read_under(entry, lock)?;
+            if end_of(entry, &log) != planned.next_offset || find_missing(&log)?.is_some() {
                 return Ok(Some(planned.name.clone()));
             }
         }

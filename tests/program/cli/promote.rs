@@ -183,6 +183,33 @@ fn a_default_log_without_its_last_segment_needs_consent_too() {
 }
 
 #[test]
+fn a_repeated_promotion_fails_for_segments_that_were_lost_since_the_first() {
+    for (is_named, base) in [(false, 0), (false, 2), (true, 0), (true, 2)] {
+        for is_lost_before in [false, true] {
+            let sites = Sites::new();
+            sites.append("--log @default --segment-bytes 1KiB", "old", 2);
+            sites.back_up("").success();
+            let folder = if is_named { sites.folder_of_orders() } else { sites.path("copy") };
+            let lose = || {
+                for kind in ["store", "index"] {
+                    fs::remove_file(folder.join(format!("{base}.{kind}"))).expect("removed");
+                }
+            };
+
+            if is_lost_before {
+                lose();
+                sites.in_copy("promote --yes --accept-loss").success();
+                sites.in_copy("promote --yes --accept-loss").success();
+            } else {
+                sites.in_copy("promote --yes").success();
+                lose();
+                assert_fails(sites.in_copy("promote --yes"), 5, "has changed since");
+            }
+        }
+    }
+}
+
+#[test]
 fn a_default_log_whose_index_lags_is_promoted_with_all_its_records_and_only_once() {
     let sites = Sites::new();
     sites.append("--log @default", "old", 2);
