@@ -228,8 +228,8 @@ fn a_dump_finds_no_bad_entry_if_its_segment_is_sealed_meanwhile() {
     assert_eq!(states, vec![EntryState::Ok; 200]);
 }
 
-/// Hides the index of a closed log's newest segment. The result brings it back, like a writer that has created the
-/// segment's store just before a listing, and has ended since.
+/// Hides the index of a closed log's newest segment. The returned closure brings it back, like a writer that has
+/// created the segment's store just before a listing, and has ended since.
 fn delay_newest_index(dir: &Path, base: u64) -> impl Fn() + Sync + use<> {
     let path = dir.join(format!("{base}.index"));
     let bytes = fs::read(&path).expect("an index");
