@@ -3,7 +3,8 @@
 //! Most of it calls what is private to the library, so the library compiles these files as its module `fuzzing`, and
 //! some of them as modules of its log or its server. It does so for tests and with the feature `fuzzing` only. The
 //! targets `decoding`, `linking` and `schemas` compile their layers and their properties themselves, so that this
-//! feature needs no crates for Protobuf. The targets for the server's parsers need the feature `program`, too.
+//! feature needs no crates for Protobuf. The targets for the parsers of the server and of backups need the
+//! feature `program`, too.
 //!
 //! `cargo test` plays back all seeds and all cases that were ever found. For the functions that return whether their
 //! input was accepted, it also tries some mutations of the seeds.
@@ -32,6 +33,7 @@ mod playback;
 mod schemas;
 mod template;
 
+#[cfg(feature = "directory")]
 pub use crate::log::fuzzing::as_of::as_of;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub use crate::log::fuzzing::bucket::bucket;

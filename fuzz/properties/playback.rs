@@ -65,6 +65,7 @@ fn files_of_outcomes() {
     play_back("outcomes", super::outcomes);
 }
 
+#[cfg(feature = "directory")]
 #[test]
 fn times_of_copies() {
     play_back("as_of", super::as_of);

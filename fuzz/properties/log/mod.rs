@@ -1,5 +1,6 @@
 //! The properties that call what is private to the log. The library compiles them as its module `log::fuzzing`.
 
+#[cfg(feature = "directory")]
 pub(crate) mod as_of;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) mod bucket;
