@@ -39,7 +39,7 @@ a mount point or nothing may be created next to it. New files belong to the log'
 the repair.
 
 Exit codes: 0 nothing is left to do, 7 steps are left that lose nothing, 3 steps are left that lose data,
-or damage that no step repairs.
+there is damage that no step repairs, or a promotion has yet to be finished.
 
 Examples:
   proglog repair
@@ -85,7 +85,6 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    log_dir::check_not_half_promoted(&context.root)?;
     let (reader, entry) = named_log::entry(context)?;
     let repairer = Repairer { args: &args, reader: &reader, context };
     let covers_several = match context.scope {
@@ -110,6 +109,11 @@ pub(crate) fn run(
     let quarantine = args.quarantine.map(|path| flag("--quarantine", path.as_os_str()));
     summary.advise(&quarantine.unwrap_or_default(), context);
     summary.print_verdict(context, out)?;
+
+    // Damage can stop a promotion halfway, so the logs may be repaired then. But only `promote` can finish it.
+    if summary.exit() == Exit::Done {
+        log_dir::check_not_half_promoted(&context.root)?;
+    }
     Ok(summary.exit())
 }
 

@@ -73,7 +73,10 @@ pub(crate) fn check_not_half_promoted(dir: &Path) -> Result<(), Failure> {
 /// The advice for a copy that hasn't finished.
 pub(crate) fn finish_copy(dir: &Path) -> String {
     if PromotionStage::of(dir) == Some(PromotionStage::Begun) {
-        return "run the same `promote` again to finish it".to_owned();
+        return format!(
+            "run the same `promote` again to finish it; if damage stops it, `proglog -d {} repair` shows the remedy",
+            quoted(dir.as_os_str())
+        );
     }
     format!(
         "run the same `restore` or `backup` again to finish it; if its source is gone or damaged, \

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::cli::reporting::output::quoted;
+use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::{CatalogReader, LogName, LogReader};
 use crate::text::remedy;
 
@@ -20,9 +21,10 @@ impl RestoreAdvice {
             has_only_unreadable_records;
     }
 
-    /// The notes for a standalone directory. There are none without damage.
+    /// The notes for a standalone directory. There are none without damage, and none for a half-promoted directory,
+    /// which no backup reads or continues.
     pub(crate) fn notes(&self, root: &Path) -> Vec<String> {
-        if self.topics.is_empty() {
+        if self.topics.is_empty() || PromotionStage::of(root) == Some(PromotionStage::Begun) {
             return Vec::new();
         }
         if CatalogReader::open(root).is_ok_and(|reader| reader.is_unserved_backup()) {
