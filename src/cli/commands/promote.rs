@@ -3,7 +3,6 @@
 mod report;
 
 use std::io::Write;
-use std::ops::Range;
 
 use clap::{Args, value_parser};
 
@@ -20,7 +19,7 @@ use crate::cluster::{StoppedServer, parse_name};
 use crate::log::copies::promotion::{Gaps, Survey};
 use crate::log::copies::promotion_plan::{PromotionPlan, PromotionStage};
 use crate::log::fs::DirLock;
-use crate::log::{CatalogReader, Consent, LogEntry, LogError, LogName, LogReader, Offset};
+use crate::log::{CatalogReader, Consent, LogError, LogName, LogReader};
 use crate::text::time::now_us;
 
 const DETAILS: &str = "\
@@ -138,8 +137,11 @@ impl Promoter<'_> {
 
     fn preview(&self, has_writer: bool, out: &mut impl Write) -> anyhow::Result<()> {
         if let Some(stage) = self.reader.promotion_stage() {
-            let plan = self.repeated_plan(stage, None, out)?;
-            return Ok(self.report(&plan, Occasion::Repetition)?.print(out)?);
+            let Survey { plan, short } = self.repeated_survey(stage, None, out)?;
+            let report = self.report(&plan, Occasion::Repetition)?;
+            report.print(out)?;
+            report.warn_of(&report::shortfalls(&short), self.args.accept_loss);
+            return Ok(());
         }
 
         self.reader.check_standalone().map_err(|error| explain(&error))?;
@@ -153,7 +155,7 @@ impl Promoter<'_> {
         let Survey { plan, short } = self.survey(None)?;
         let report = self.report(&plan, Occasion::Preview)?;
         report.print(out)?;
-        report.warn_of_losses(&short, self.args.accept_loss);
+        report.warn_of(&report.losses(&short), self.args.accept_loss);
         Ok(())
     }
 
@@ -164,14 +166,18 @@ impl Promoter<'_> {
 
         let lock = self.lock()?;
         let (plan, occasion) = match self.reader.promotion_stage() {
-            Some(stage) => (self.repeated_plan(stage, Some(&lock), out)?, Occasion::Repetition),
+            Some(stage) => {
+                let Survey { plan, short } = self.repeated_survey(stage, Some(&lock), out)?;
+                self.check_consent(&report::shortfalls(&short))?;
+                (plan, Occasion::Repetition)
+            }
             None => (self.begin(&lock)?, Occasion::Promotion),
         };
         let finished = self.reader.finish_promotion(&plan, now_us());
         finished.map_err(|error| self.advise_repeating(&error))?;
         let report = self.report(&plan, occasion)?;
         report.print(out)?;
-        report.warn_of_losses(&[], true);
+        report.warn_of(&report.losses(&[]), true);
 
         let dir = quoted(self.context.root.as_os_str());
         let Some(name) = &self.args.node_name else {
@@ -226,16 +232,24 @@ impl Promoter<'_> {
     /// Repairs the logs that lack segments, so that they reach their known ends again.
     fn mark_missing_as_lost(&self) -> Result<(), Failure> {
         let lock = self.lock()?;
-        if self.reader.promotion_stage().is_some() {
-            return Ok(());
-        }
-        self.check_finished()?;
-        let Survey { short, .. } = self.survey(Some(&lock))?;
+        let short = match self.reader.promotion_stage() {
+            None => {
+                self.check_finished()?;
+                self.survey(Some(&lock))?.short
+            }
+            Some(stage @ PromotionStage::Begun) => {
+                let plan = self.reader.stored_plan(stage)?;
+                self.reader.save_lost_ends(&plan, &lock)?;
+                self.reader.find_lost_since(&plan, Some(&lock))?
+            }
+            // The directory may be in service by now, and have a backup that is better than accepting the loss.
+            Some(PromotionStage::Finished) => return Ok(()),
+        };
         // A repair of the default log takes that lock itself.
         drop(lock);
 
-        for (log, missing) in &short {
-            self.context.warn(&report::shortfall(log, missing));
+        for shortfall @ (log, _) in &short {
+            self.context.warn(&report::shortfall(shortfall));
             let (repaired, _) = self.reader.repair(log, Consent::AcceptLoss, None)?;
             for step in repaired.done.iter().filter(|step| step.loses_data()) {
                 self.context.warn(&format!("repaired {}: {}", log.name, step.describe()));
@@ -248,20 +262,14 @@ impl Promoter<'_> {
     fn begin(&self, lock: &DirLock) -> Result<PromotionPlan, Failure> {
         self.check_finished()?;
         let Survey { plan, short } = self.survey(Some(lock))?;
-        if !self.args.accept_loss {
-            self.check_whole(&plan, &short)?;
-        }
+        self.check_consent(&self.report(&plan, Occasion::Preview)?.losses(&short))?;
         self.reader.begin_promotion(&plan, lock)?;
         Ok(plan)
     }
 
-    fn check_whole(
-        &self,
-        plan: &PromotionPlan,
-        short: &[(LogEntry, Range<Offset>)],
-    ) -> Result<(), Failure> {
-        let losses = self.report(plan, Occasion::Preview)?.losses(short);
-        if losses.is_empty() {
+    /// Fails if there are losses, unless the flags accept them.
+    fn check_consent(&self, losses: &[String]) -> Result<(), Failure> {
+        if losses.is_empty() || self.args.accept_loss {
             return Ok(());
         }
         let message = format!("nothing was changed, because {}", losses.join("; and "));
@@ -270,38 +278,54 @@ impl Promoter<'_> {
         ))
     }
 
-    /// The plan of an earlier run. Fails if the directory was used since, because it would then need new gaps.
-    fn repeated_plan(
+    /// The plan of an earlier run, and what was lost since. If that run has finished, any change is an error.
+    fn repeated_survey(
         &self,
         stage: PromotionStage,
         lock: Option<&DirLock>,
         out: &mut impl Write,
-    ) -> anyhow::Result<PromotionPlan> {
+    ) -> anyhow::Result<Survey> {
         let plan = self.reader.stored_plan(stage)?;
         let dir = quoted(self.context.root.as_os_str());
         if stage == PromotionStage::Begun {
             self.context.note(&format!("the promotion of {dir} has begun already, with this plan"));
-            return Ok(plan);
+            return Ok(Survey { short: self.reader.find_lost_since(&plan, lock)?, plan });
         }
-        let Some(log) = self.reader.find_changed_since(&plan, lock)? else {
-            self.context.note(&format!("{dir} was promoted already, with this plan"));
-            return Ok(plan);
-        };
 
-        self.report(&plan, Occasion::Repetition)?.print_logs(out)?;
-        let message = format!("{dir} was promoted with this plan, and log {log} has changed since");
-        let hint = format!(
-            "a directory is promoted only once. For new gaps, promote a copy: `proglog -d NEW_DIR restore {dir}` \
-             makes one"
-        );
-        Err(Failure::new(Exit::Precondition, "promoted", message).hint(hint).into())
+        if let Err(failure) = self.check_unchanged(&plan, lock) {
+            self.report(&plan, Occasion::Repetition)?.print_logs(out)?;
+            return Err(failure.into());
+        }
+        self.context.note(&format!("{dir} was promoted already, with this plan"));
+        Ok(Survey { plan, short: Vec::new() })
+    }
+
+    /// Fails unless the logs are as a finished promotion has left them. Logs that were used would need new gaps.
+    fn check_unchanged(&self, plan: &PromotionPlan, lock: Option<&DirLock>) -> Result<(), Failure> {
+        let dir = quoted(self.context.root.as_os_str());
+        let promote_copy = format!("promote a copy: `proglog -d NEW_DIR restore {dir}` makes one");
+        if let Some(log) = self.reader.find_changed_since(plan, lock)? {
+            let message =
+                format!("{dir} was promoted with this plan, and log {log} has changed since");
+            let hint = format!("a directory is promoted only once. For new gaps, {promote_copy}");
+            return Err(Failure::new(Exit::Precondition, "promoted", message).hint(hint));
+        }
+
+        let losses = report::shortfalls(&self.reader.find_lost_since(plan, lock)?);
+        if losses.is_empty() {
+            return Ok(());
+        }
+        let message = format!("{dir} was promoted with this plan, but {}", losses.join("; and "));
+        Err(Failure::new(Exit::Damaged, "incomplete_copy", message).hint(format!(
+            "`proglog -d {dir} verify --all` says how to repair it. If that finds no damage, {promote_copy}"
+        )))
     }
 
     /// Repeats the result of a run that has made the directory a node.
     fn confirm_node(&self, out: &mut impl Write) -> anyhow::Result<()> {
         let dir = &self.context.root;
         let node = StoppedServer::inspect(dir).map_err(|error| explain(&error))?;
-        let plan = self.repeated_plan(PromotionStage::Finished, None, out)?;
+        let plan = self.repeated_survey(PromotionStage::Finished, None, out)?.plan;
         let name = node.membership.server.map(|server| server.name).unwrap_or_default();
         if self.args.node_name.as_ref() != Some(&name) {
             let message = format!("{} has become the node {name}", quoted(dir.as_os_str()));

@@ -43,12 +43,14 @@ impl Gaps<'_> {
     }
 }
 
+/// A log that lacks segments, with the first offsets that are missing.
+pub(crate) type Shortfall = (LogEntry, Range<Offset>);
+
 /// A plan, and what the copy has lost since it was made.
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) plan: PromotionPlan,
-    /// The logs that lack segments, each with the first offsets that are missing.
-    pub(crate) short: Vec<(LogEntry, Range<Offset>)>,
+    pub(crate) short: Vec<Shortfall>,
 }
 
 /// A log that ends among its deleted offsets continues after them.
@@ -56,9 +58,9 @@ fn end_of(entry: &LogEntry, log: &LogReader) -> Offset {
     log.append_offset().max(entry.deleted_to)
 }
 
-/// The first offsets whose segments a log lacks. Any other damage is an error.
-fn find_missing(log: &LogReader) -> Result<Option<Range<Offset>>, LogError> {
-    let mut missing = log.lost_start()?;
+/// The first offsets whose segments a log lacks, unless they are deleted anyway. Any other damage is an error.
+fn find_missing(entry: &LogEntry, log: &LogReader) -> Result<Option<Range<Offset>>, LogError> {
+    let mut missing = log.lost_start()?.filter(|lost| lost.end > entry.deleted_to);
     for damage in log.recovery().damage {
         let CorruptReason::Missing { next } = damage.reason else { return Err(damage.into()) };
         missing.get_or_insert(damage.offset..next);
@@ -92,7 +94,7 @@ impl CatalogReader {
             } else {
                 copied_to
             };
-            let missing = find_missing(&log)?.or(before_cursor);
+            let missing = find_missing(entry, &log)?.or(before_cursor);
             survey.short.extend(missing.map(|missing| (entry.clone(), missing)));
 
             let n_skipped = gaps.n_offsets_after(entry);
@@ -115,7 +117,7 @@ impl CatalogReader {
         plan: &PromotionPlan,
         lock: &DirLock,
     ) -> Result<(), LogError> {
-        // No repair accepts a half-promoted directory, so each log has to prove now that it can be written. And a
+        // There is no way back once the plan is stored, so each log has to prove now that it can be written. And a
         // killed backup, or another tool, may have left the records unsynced on which the plan counts.
         for entry in self.load()?.logs() {
             if entry.name.is_default() {
@@ -178,8 +180,53 @@ impl CatalogReader {
         log.refusal().map_or(Ok(log), Err)
     }
 
-    /// Finds a log that isn't as a finished promotion has left it: it has another end, has lost segments, or was
-    /// created or deleted.
+    /// Finds the logs of a stored plan that lack segments by now. Any other damage is an error.
+    pub(crate) fn find_lost_since(
+        &self,
+        plan: &PromotionPlan,
+        lock: Option<&DirLock>,
+    ) -> Result<Vec<Shortfall>, LogError> {
+        let catalog = self.load()?;
+        let mut short = Vec::new();
+        for planned in &plan.logs {
+            let Ok(entry) = catalog.find(&planned.name, Some(planned.id)) else { continue };
+            let log = self.read_under(entry, lock)?;
+            let missing = find_missing(entry, &log)?.or(self.lost_end(planned, entry, &log));
+            short.extend(missing.map(|missing| (entry.clone(), missing)));
+        }
+        Ok(short)
+    }
+
+    /// Saves the ends that only the plan knows, so that a repair restores them.
+    pub(crate) fn save_lost_ends(
+        &self,
+        plan: &PromotionPlan,
+        lock: &DirLock,
+    ) -> Result<(), LogError> {
+        let catalog = self.load()?;
+        for planned in &plan.logs {
+            let Ok(entry) = catalog.find(&planned.name, Some(planned.id)) else { continue };
+            let log = self.read_under(entry, Some(lock))?;
+            if let Some(lost) = self.lost_end(planned, entry, &log) {
+                log.save_missing_end(lost.end)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The offsets by which a log falls short of the plan. After a killed backup, the log itself doesn't know its end.
+    fn lost_end(
+        &self,
+        planned: &PlannedLog,
+        entry: &LogEntry,
+        log: &LogReader,
+    ) -> Option<Range<Offset>> {
+        let has_gaps = has_promoted_file(&self.file.folder);
+        let planned_end = if has_gaps { planned.next_offset } else { planned.copied_to };
+        Some(end_of(entry, log)..planned_end).filter(|lost| !lost.is_empty())
+    }
+
+    /// Finds a log that has grown, or was created or deleted, since a promotion has finished.
     pub(crate) fn find_changed_since(
         &self,
         plan: &PromotionPlan,
@@ -190,8 +237,7 @@ impl CatalogReader {
             let Ok(entry) = catalog.find(&planned.name, Some(planned.id)) else {
                 return Ok(Some(planned.name.clone()));
             };
-            let log = self.read_under(entry, lock)?;
-            if end_of(entry, &log) != planned.next_offset || find_missing(&log)?.is_some() {
+            if end_of(entry, &self.read_under(entry, lock)?) > planned.next_offset {
                 return Ok(Some(planned.name.clone()));
             }
         }

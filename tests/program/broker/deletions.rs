@@ -244,6 +244,30 @@ fn deleted_records_are_no_gap_for_a_backup_and_stay_deleted_in_a_restore() {
 }
 
 #[test]
+fn a_promotion_does_not_miss_the_segments_of_deleted_records() {
+    let (broker, mut kafka) = filled(&[]);
+    let copy = broker.0.log_dir(0).with_extension("copy");
+    let on_server = |words: &str| run(&format!("{words} --server {}", broker.0.grpc[0])).success();
+    on_server("topics create small --segment-bytes 1KiB");
+    fill(&mut kafka, "small", 0..200);
+    fill(&mut kafka, "small", 200..400);
+    on_server(&format!("backup {}", copy.display()));
+    assert_eq!(kafka.delete_records("small", 200), Ok(200));
+    on_server(&format!("backup {}", copy.display()));
+
+    let mut folders = copy.join("logs").read_dir().expect("a folder").flatten();
+    let folder = folders.find(|it| it.file_name().to_string_lossy().starts_with("small@"));
+    let folder = folder.expect("the topic's folder").path();
+    for name in ["0.store", "0.index"] {
+        fs::remove_file(folder.join(name)).expect("removed");
+    }
+    for words in ["promote --yes", "promote --yes", "verify --all"] {
+        run_in(&copy, words).success();
+    }
+    assert_eq!(run_in(&copy, "--log small read").success(), lines(200..400));
+}
+
+#[test]
 fn deletions_during_a_backup_do_not_fail_it() {
     let (broker, mut kafka) = filled(&[]);
     let copy = broker.0.log_dir(0).with_extension("copy");

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
-use proglog::log::{CatalogReader, LogName};
+use proglog::log::CatalogReader;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -12,6 +12,17 @@ use crate::cli::logs::assert_fails;
 use crate::cli::support::{Place, RunOutput};
 
 const GAP: u64 = 10_000_000;
+
+/// The file with a log's bounds, which backups of earlier versions lack.
+const BOUNDS: &str = "18446744073709551615.index.new";
+
+/// Segments of [`Sites::with_two_segments`], each with the offsets that it holds.
+const SEGMENTS: [(&str, u64, &str); 4] = [
+    ("@default", 0, "offsets 0 to 1"),
+    ("@default", 2, "offset 2"),
+    ("orders", 0, "offsets 0 to 1"),
+    ("orders", 2, "offset 2"),
+];
 
 /// A source with the topics `orders` and `state`, and its backup in the folder `copy`.
 struct Sites {
@@ -27,6 +38,14 @@ impl Sites {
         sites.append("--topic orders", "old", 3);
         sites.append("--topic state --partition 0 --key k", "old", 2);
         sites.append("--log @default", "old", 1);
+        sites.back_up("").success();
+        sites
+    }
+
+    /// The default log has two segments here, as `orders` always has.
+    fn with_two_segments() -> Sites {
+        let sites = Sites::new();
+        sites.append("--log @default --segment-bytes 1KiB", "old", 2);
         sites.back_up("").success();
         sites
     }
@@ -64,10 +83,27 @@ impl Sites {
         catalog.logs().map(|log| reader.read(log).expect("a log").append_offset().0).collect()
     }
 
-    fn folder_of_orders(&self) -> PathBuf {
+    fn folder_of(&self, log: &str) -> PathBuf {
         let reader = CatalogReader::open(&self.path("copy")).expect("a directory");
-        let name = LogName::new("orders").expect("a name");
-        reader.path_of(reader.load().expect("a catalog").get(&name).expect("a log"))
+        let catalog = reader.load().expect("a catalog");
+        reader.path_of(catalog.logs().find(|it| it.name.to_string() == log).expect("a log"))
+    }
+
+    fn folder_of_orders(&self) -> PathBuf {
+        self.folder_of("orders")
+    }
+
+    fn lose_segment(&self, log: &str, base: u64) {
+        let folder = self.folder_of(log);
+        for kind in ["store", "index"] {
+            fs::remove_file(folder.join(format!("{base}.{kind}"))).expect("removed");
+        }
+    }
+
+    /// Leaves the copy as a promotion does that is killed just before it ends.
+    fn promote_halfway(&self) {
+        self.in_copy("promote --yes").success();
+        fs::rename(self.path("copy/logs/promoted"), self.path("copy/incomplete")).expect("renamed");
     }
 }
 
@@ -153,60 +189,98 @@ fn a_stalled_log_needs_consent_and_an_unfinished_copy_is_rejected() {
 }
 
 #[test]
-fn a_copy_without_its_last_segment_needs_consent_and_reuses_none_of_its_offsets() {
-    let sites = Sites::new();
-    sites.place.run("--log orders cursors set level 3").success();
-    sites.back_up("").success();
-    for name in ["2.store", "2.index"] {
-        fs::remove_file(sites.folder_of_orders().join(name)).expect("removed");
-    }
+fn a_copy_that_lacks_a_segment_needs_consent_and_reuses_none_of_its_offsets() {
+    for (log, base, offsets) in SEGMENTS {
+        let sites = Sites::with_two_segments();
+        sites.lose_segment(log, base);
+        let loss = format!("{log} has lost {offsets}");
 
-    assert_fails(sites.in_copy("promote --yes"), 3, "orders has lost offset 2");
-    assert!(sites.notes("promote --yes --accept-loss").contains("orders has lost offset 2"));
-    assert!(sites.ends()[1] > GAP);
+        assert_fails(sites.in_copy("promote --yes"), 3, &loss);
+        assert!(sites.notes("promote --yes --accept-loss").contains(&loss));
+        sites.in_copy("promote --yes").success();
+        assert_eq!(sites.ends(), [3, 3 + GAP, 2, 0]);
+        sites.in_copy("verify --all").success();
+    }
+}
+
+#[test]
+fn a_segment_that_is_lost_during_a_promotion_needs_consent_too() {
+    for (log, base, offsets) in SEGMENTS {
+        let sites = Sites::with_two_segments();
+        sites.promote_halfway();
+        sites.lose_segment(log, base);
+        let loss = format!("{log} has lost {offsets}");
+
+        assert_fails(sites.in_copy("promote --yes"), 3, &loss);
+        assert_fails(sites.in_copy("promote"), 2, &format!("{loss}, so the promotion needs"));
+        assert!(sites.notes("promote --yes --accept-loss").contains(&loss));
+        assert_eq!(sites.ends(), [3, 3 + GAP, 2, 0]);
+        sites.in_copy("verify --all").success();
+    }
+}
+
+#[test]
+fn the_stored_plan_proves_the_lost_end_of_a_log_without_bounds() {
+    let sites = Sites::with_two_segments();
+    sites.promote_halfway();
+    sites.lose_segment("@default", 2);
+    fs::remove_file(sites.path("copy").join(BOUNDS)).expect("removed");
+
+    let loss = "@default has lost offset 2";
+    assert_fails(sites.in_copy("promote --yes"), 3, loss);
+    assert!(sites.notes("promote --yes --accept-loss").contains(loss));
+    assert_eq!(sites.ends(), [3, 3 + GAP, 2, 0]);
+    sites.in_copy("promote --yes").success();
     sites.in_copy("verify --all").success();
 }
 
 #[test]
-fn a_default_log_without_its_last_segment_needs_consent_too() {
+fn a_lost_gap_is_noticed_in_the_last_step_of_a_promotion_even_without_bounds() {
     let sites = Sites::new();
-    sites.append("--log @default --segment-bytes 1KiB", "old", 2);
-    sites.back_up("").success();
-    for name in ["2.store", "2.index"] {
-        fs::remove_file(sites.path("copy").join(name)).expect("removed");
-    }
+    sites.in_copy("promote --yes --skip-offsets 7").success();
+    fs::copy(sites.path("copy/logs/promoted"), sites.path("copy/incomplete")).expect("copied");
+    sites.lose_segment("orders", 3);
+    sites.lose_segment("orders", 10);
+    fs::remove_file(sites.folder_of_orders().join(BOUNDS)).expect("removed");
 
-    assert_fails(sites.in_copy("promote --yes"), 3, "@default has lost offset 2");
+    assert_fails(sites.in_copy("promote --yes"), 3, "orders has lost offsets 3 to 9");
     sites.in_copy("promote --yes --accept-loss").success();
-    assert_eq!(sites.ends()[0], 3);
-    sites.in_copy("verify --all").success();
+    assert_eq!(sites.ends(), [1, 10, 2, 0]);
 }
 
 #[test]
-fn a_repeated_promotion_fails_for_segments_that_were_lost_since_the_first() {
-    for (is_named, base) in [(false, 0), (false, 2), (true, 0), (true, 2)] {
-        for is_lost_before in [false, true] {
-            let sites = Sites::new();
-            sites.append("--log @default --segment-bytes 1KiB", "old", 2);
-            sites.back_up("").success();
-            let folder = if is_named { sites.folder_of_orders() } else { sites.path("copy") };
-            let lose = || {
-                for kind in ["store", "index"] {
-                    fs::remove_file(folder.join(format!("{base}.{kind}"))).expect("removed");
-                }
-            };
+fn a_segment_that_is_lost_after_a_promotion_fails_its_repetition_until_it_is_repaired() {
+    for (log, base, offsets) in SEGMENTS {
+        let sites = Sites::with_two_segments();
+        sites.in_copy("promote --yes").success();
+        sites.lose_segment(log, base);
 
-            if is_lost_before {
-                lose();
-                sites.in_copy("promote --yes --accept-loss").success();
-                sites.in_copy("promote --yes --accept-loss").success();
-            } else {
-                sites.in_copy("promote --yes").success();
-                lose();
-                assert_fails(sites.in_copy("promote --yes"), 5, "has changed since");
-            }
-        }
+        let repeated = sites.in_copy("promote --yes --accept-loss");
+        assert!(repeated.stdout.contains("COPIED TO"), "{}", repeated.stdout);
+        assert_fails(repeated, 3, &format!("{log} has lost {offsets}"));
+        sites.in_copy(&format!("--log {log} repair --yes --accept-loss")).success();
+        sites.in_copy("promote --yes").success();
     }
+}
+
+#[test]
+fn damage_that_stops_a_promotion_halfway_can_be_repaired() {
+    let sites = Sites::new();
+    sites.promote_halfway();
+    fs::remove_file(sites.folder_of_orders().join("0.store")).expect("removed");
+
+    // Each command is the one that the last has advised.
+    for (words, advice) in [
+        ("promote --yes", "verify --log orders"),
+        ("verify --log orders", "proglog -d copy repair"),
+        ("repair", "--accept-loss"),
+        ("repair --yes --accept-loss --log orders", "run the same `promote` again"),
+    ] {
+        assert_fails(sites.in_copy(words), 3, advice);
+    }
+    sites.in_copy("promote --yes").success();
+    assert_eq!(sites.ends(), [1, 3 + GAP, 2, 0]);
+    sites.in_copy("verify --all").success();
 }
 
 #[test]
@@ -226,10 +300,8 @@ fn the_gap_covers_the_lost_offsets_of_which_only_a_cursor_knows() {
     let sites = Sites::new();
     sites.place.run("--log orders cursors set level 3").success();
     sites.back_up("").success();
-    // The last file has the log's bounds, which backups of earlier versions lack.
-    for name in ["2.store", "2.index", "18446744073709551615.index.new"] {
-        fs::remove_file(sites.folder_of_orders().join(name)).expect("removed");
-    }
+    sites.lose_segment("orders", 2);
+    fs::remove_file(sites.folder_of_orders().join(BOUNDS)).expect("removed");
 
     assert_fails(sites.in_copy("promote --yes"), 3, "orders has lost offset 2");
     sites.in_copy("promote --yes --accept-loss --skip-offsets 0").success();
@@ -248,8 +320,7 @@ fn a_damaged_copy_is_rejected_while_it_can_still_be_repaired() {
 #[test]
 fn a_half_promoted_directory_accepts_only_the_rest_of_its_plan() {
     let sites = Sites::new();
-    sites.in_copy("promote --yes").success();
-    fs::rename(sites.path("copy/logs/promoted"), sites.path("copy/incomplete")).expect("renamed");
+    sites.promote_halfway();
 
     assert_fails(sites.back_up(""), 5, "promote");
     for words in ["restore log", "repair --yes --accept-loss", "append", "serve", "verify"] {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::ops::Range;
 use std::sync::Arc;
 
 use serde_json::json;
@@ -11,7 +10,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::copy_time;
 use crate::cli::reporting::output::{print_json, print_table};
 use crate::log::copies::backup::as_of::AsOf;
-use crate::log::copies::promotion::Gaps;
+use crate::log::copies::promotion::{Gaps, Shortfall};
 use crate::log::copies::promotion_plan::{PlannedLog, PromotionPlan};
 use crate::log::{Catalog, LogEntry, LogName, Offset};
 use crate::text::time::{display_time, format_rfc3339, now_us};
@@ -50,8 +49,17 @@ fn topics_of<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> Option<String> 
     named_up_to("topic", &Vec::from_iter(topics), MAX_NAMED)
 }
 
-pub(super) fn shortfall(log: &LogEntry, missing: &Range<Offset>) -> String {
+pub(super) fn shortfall((log, missing): &Shortfall) -> String {
     format!("the copy of {} has lost {}", log.name, offset_range(missing))
+}
+
+/// One sentence for each of the first logs, and one for the rest.
+pub(super) fn shortfalls(short: &[Shortfall]) -> Vec<String> {
+    let mut sentences = Vec::from_iter(short.iter().take(MAX_NAMED).map(shortfall));
+    if short.len() > MAX_NAMED {
+        sentences.push(format!("{} more logs have lost records", short.len() - MAX_NAMED));
+    }
+    sentences
 }
 
 impl Report<'_> {
@@ -184,7 +192,7 @@ impl Report<'_> {
     }
 
     /// The reasons for which the promotion needs `--accept-loss`.
-    pub(super) fn losses(&self, short: &[(LogEntry, Range<Offset>)]) -> Vec<String> {
+    pub(super) fn losses(&self, short: &[Shortfall]) -> Vec<String> {
         let mut losses = Vec::new();
         if let Some(as_of) = &self.as_of {
             let stalled = Vec::from_iter(as_of.stalled.iter().map(LogName::as_str));
@@ -198,16 +206,13 @@ impl Report<'_> {
                 )
             }));
         }
-        losses.extend(short.iter().take(MAX_NAMED).map(|(log, missing)| shortfall(log, missing)));
-        if short.len() > MAX_NAMED {
-            losses.push(format!("{} more logs have lost records", short.len() - MAX_NAMED));
-        }
+        losses.extend(shortfalls(short));
         losses
     }
 
-    pub(super) fn warn_of_losses(&self, short: &[(LogEntry, Range<Offset>)], is_accepted: bool) {
+    pub(super) fn warn_of(&self, losses: &[String], is_accepted: bool) {
         let advice = if is_accepted { "" } else { ", so the promotion needs --accept-loss" };
-        for loss in self.losses(short) {
+        for loss in losses {
             self.context.warn(&format!("{loss}{advice}"));
         }
     }
