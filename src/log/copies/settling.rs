@@ -73,7 +73,7 @@ impl CatalogReader {
             tracing::warn!(
                 n_logs,
                 most_in_one_log = most,
-                "transactions that the backup's catalog hadn't decided were aborted"
+                "transactions that were still open in the backup were aborted"
             );
         }
 
