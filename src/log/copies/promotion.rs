@@ -197,7 +197,7 @@ impl CatalogReader {
         Ok(short)
     }
 
-    /// Saves the ends that only the plan knows, so that a repair restores them.
+    /// Saves the plan's end in each log that falls short of it, so that a repair restores that end.
     pub(crate) fn save_lost_ends(
         &self,
         plan: &PromotionPlan,
@@ -208,13 +208,13 @@ impl CatalogReader {
             let Ok(entry) = catalog.find(&planned.name, Some(planned.id)) else { continue };
             let log = self.read_under(entry, Some(lock))?;
             if let Some(lost) = self.lost_end(planned, entry, &log) {
-                log.save_missing_end(lost.end)?;
+                log.save_end(lost.end)?;
             }
         }
         Ok(())
     }
 
-    /// The offsets by which a log falls short of the plan. After a killed backup, the log itself doesn't know its end.
+    /// The offsets by which a log falls short of the plan. After a killed backup, its own saved end may be outdated.
     fn lost_end(
         &self,
         planned: &PlannedLog,

@@ -182,18 +182,18 @@ impl LogReader {
 
     /// Saves the bounds of a log that needs no recovery, and has no saved end. Nobody may open it for writing meanwhile.
     pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
+        let end = self.view.append_offset();
         let is_closed = !self.has_writer() && self.recovery().is_clean();
-        if is_closed { self.save_missing_end(self.view.append_offset()) } else { Ok(()) }
-    }
-
-    /// Saves where the log has ended, unless it has a saved end. Nobody may open it for writing meanwhile.
-    pub(in crate::log) fn save_missing_end(&self, end: Offset) -> Result<(), LogError> {
-        let first = self.lost_start()?.map_or(self.view.segments_start(), |lost| lost.start);
-        let bounds = Bounds { first, end };
-        if !bounds.has_end() || Bounds::is_end_saved(&self.dir) {
+        if !is_closed || end == Offset(0) || Bounds::is_end_saved(&self.dir) {
             return Ok(());
         }
-        bounds.save(&self.dir)
+        self.save_end(end)
+    }
+
+    /// Saves the log's bounds with this end. Nobody may open it for writing meanwhile.
+    pub(in crate::log) fn save_end(&self, end: Offset) -> Result<(), LogError> {
+        let first = self.lost_start()?.map_or(self.view.segments_start(), |lost| lost.start);
+        Bounds { first, end }.save(&self.dir)
     }
 
     /// Reads one record.

@@ -220,18 +220,25 @@ fn a_segment_that_is_lost_during_a_promotion_needs_consent_too() {
 }
 
 #[test]
-fn the_stored_plan_proves_the_lost_end_of_a_log_without_bounds() {
-    let sites = Sites::with_two_segments();
-    sites.promote_halfway();
-    sites.lose_segment("@default", 2);
-    fs::remove_file(sites.path("copy").join(BOUNDS)).expect("removed");
+fn the_stored_plan_proves_a_lost_end_if_the_bounds_are_outdated_or_missing() {
+    for has_bounds in [true, false] {
+        let sites = Sites::new();
+        let bounds = sites.path("copy").join(BOUNDS);
+        let outdated = fs::read(&bounds).expect("the bounds");
+        sites.append("--log @default --segment-bytes 1KiB", "old", 2);
+        sites.back_up("").success();
+        sites.promote_halfway();
+        sites.lose_segment("@default", 2);
+        if has_bounds { fs::write(&bounds, outdated) } else { fs::remove_file(&bounds) }
+            .expect("changed");
 
-    let loss = "@default has lost offset 2";
-    assert_fails(sites.in_copy("promote --yes"), 3, loss);
-    assert!(sites.notes("promote --yes --accept-loss").contains(loss));
-    assert_eq!(sites.ends(), [3, 3 + GAP, 2, 0]);
-    sites.in_copy("promote --yes").success();
-    sites.in_copy("verify --all").success();
+        let loss = "@default has lost offset 2";
+        assert_fails(sites.in_copy("promote --yes"), 3, loss);
+        assert!(sites.notes("promote --yes --accept-loss").contains(loss));
+        assert_eq!(sites.ends(), [3, 3 + GAP, 2, 0]);
+        sites.in_copy("promote --yes").success();
+        sites.in_copy("verify --all").success();
+    }
 }
 
 #[test]
