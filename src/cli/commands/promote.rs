@@ -273,11 +273,9 @@ impl Promoter<'_> {
             return Ok(());
         }
         let message = format!("nothing was changed, because {}", losses.join("; and "));
-        Err(Failure::new(Exit::Damaged, "incomplete_copy", message).hint(format!(
-            "promote a better copy if you have one, or add --accept-loss to go on without the lost records; \
-             `proglog -d {} verify --all` shows whether more are lost",
-            quoted(self.context.root.as_os_str())
-        )))
+        Err(Failure::new(Exit::Damaged, "incomplete_copy", message).hint(
+            "promote a better copy if you have one, or add --accept-loss to go on without the lost records",
+        ))
     }
 
     /// The plan of an earlier run, and what was lost since. If that run has finished, any change is an error.

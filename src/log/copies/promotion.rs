@@ -43,8 +43,8 @@ impl Gaps<'_> {
     }
 }
 
-/// A log that lacks segments, with the first offsets that are missing.
-pub(crate) type Shortfall = (LogEntry, Range<Offset>);
+/// A log that lacks segments, with the offsets that are missing.
+pub(crate) type Shortfall = (LogEntry, Vec<Range<Offset>>);
 
 /// A plan, and what the copy has lost since it was made.
 #[derive(Debug, Default)]
@@ -58,14 +58,24 @@ fn end_of(entry: &LogEntry, log: &LogReader) -> Offset {
     log.append_offset().max(entry.deleted_to)
 }
 
-/// The first offsets whose segments a log lacks, unless they are deleted anyway. Any other damage is an error.
-fn find_missing(entry: &LogEntry, log: &LogReader) -> Result<Option<Range<Offset>>, LogError> {
-    let mut missing = log.lost_start()?.filter(|lost| lost.end > entry.deleted_to);
+/// Finds the offsets whose segments a log lacks, unless they are deleted anyway. Any other damage is an error.
+/// `lost_end` is what a cursor or a plan proves, which the log itself may not know.
+fn find_shortfall(
+    entry: &LogEntry,
+    log: &LogReader,
+    lost_end: Option<Range<Offset>>,
+) -> Result<Option<Shortfall>, LogError> {
+    let mut missing = Vec::from_iter(log.lost_start()?.filter(|lost| lost.end > entry.deleted_to));
     for damage in log.recovery().damage {
         let CorruptReason::Missing { next } = damage.reason else { return Err(damage.into()) };
-        missing.get_or_insert(damage.offset..next);
+        missing.push(damage.offset..next);
     }
-    Ok(missing)
+
+    match (missing.last_mut(), lost_end) {
+        (Some(last), Some(lost)) if lost.start <= last.end => last.end = last.end.max(lost.end),
+        (_, lost) => missing.extend(lost),
+    }
+    Ok((!missing.is_empty()).then(|| (entry.clone(), missing)))
 }
 
 impl CatalogReader {
@@ -94,8 +104,7 @@ impl CatalogReader {
             } else {
                 copied_to
             };
-            let missing = find_missing(entry, &log)?.or(before_cursor);
-            survey.short.extend(missing.map(|missing| (entry.clone(), missing)));
+            survey.short.extend(find_shortfall(entry, &log, before_cursor)?);
 
             let n_skipped = gaps.n_offsets_after(entry);
             if n_skipped > MAX_END.since(given_to) {
@@ -191,8 +200,7 @@ impl CatalogReader {
         for planned in &plan.logs {
             let Ok(entry) = catalog.find(&planned.name, Some(planned.id)) else { continue };
             let log = self.read_under(entry, lock)?;
-            let missing = find_missing(entry, &log)?.or(self.lost_end(planned, entry, &log));
-            short.extend(missing.map(|missing| (entry.clone(), missing)));
+            short.extend(find_shortfall(entry, &log, self.lost_end(planned, entry, &log))?);
         }
         Ok(short)
     }

@@ -193,7 +193,8 @@ impl LogReader {
     /// Saves the log's bounds with this end. Nobody may open it for writing meanwhile.
     pub(in crate::log) fn save_end(&self, end: Offset) -> Result<(), LogError> {
         let first = self.lost_start()?.map_or(self.view.segments_start(), |lost| lost.start);
-        Bounds { first, end }.save(&self.dir)
+        // The old file may be the only proof of a lost start, so it has to outlast a failed write.
+        Bounds { first, end }.overwrite(&self.dir).map(drop)
     }
 
     /// Reads one record.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 
 use proglog::log::CatalogReader;
 use rustix::process::Signal;
@@ -47,6 +48,19 @@ impl Sites {
         let sites = Sites::new();
         sites.append("--log @default --segment-bytes 1KiB", "old", 2);
         sites.back_up("").success();
+        sites
+    }
+
+    /// The default log has the segments 0, 2, 4 and 6 here, and a cursor at its end. Its bounds are outdated, as after
+    /// a killed backup.
+    fn with_outdated_bounds() -> Sites {
+        let sites = Sites::with_two_segments();
+        let bounds = sites.path("copy").join(BOUNDS);
+        let outdated = fs::read(&bounds).expect("the bounds");
+        sites.append("--log @default --segment-bytes 1KiB", "old", 4);
+        sites.place.run("--log @default cursors set level 7").success();
+        sites.back_up("").success();
+        fs::write(&bounds, outdated).expect("written");
         sites
     }
 
@@ -239,6 +253,45 @@ fn the_stored_plan_proves_a_lost_end_if_the_bounds_are_outdated_or_missing() {
         sites.in_copy("promote --yes").success();
         sites.in_copy("verify --all").success();
     }
+}
+
+#[test]
+fn an_earlier_hole_hides_neither_a_later_one_nor_a_lost_end() {
+    for has_begun in [false, true] {
+        for (bases, offsets) in
+            [([2, 6], "offsets 2 to 3 and offset 6"), ([0, 4], "offsets 0 to 1 and offsets 4 to 5")]
+        {
+            let sites = Sites::with_outdated_bounds();
+            if has_begun {
+                sites.promote_halfway();
+            }
+            for base in bases {
+                sites.lose_segment("@default", base);
+            }
+
+            let loss = format!("@default has lost {offsets}\n");
+            assert_fails(sites.in_copy("promote --yes"), 3, &loss);
+            assert!(sites.notes("promote --yes --accept-loss").contains(&loss));
+            sites.in_copy("verify --all").success();
+        }
+    }
+}
+
+#[test]
+fn a_promotion_that_fails_on_a_full_disk_still_knows_a_lost_start() {
+    let sites = Sites::with_outdated_bounds();
+    sites.promote_halfway();
+    sites.lose_segment("@default", 0);
+    sites.lose_segment("@default", 6);
+
+    // A limit on the size of files stands for a full disk.
+    let script = r#"trap '' XFSZ; ulimit -f 0; exec "$0" -d "$1" promote --yes --accept-loss"#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script, env!("CARGO_BIN_EXE_proglog")]).arg(sites.path("copy"));
+    let failed = RunOutput::of(shell.output().expect("sh runs"));
+    assert!(failed.stderr.contains("disk full"), "{}", failed.stderr);
+
+    assert_fails(sites.in_copy("promote --yes"), 3, "has lost offsets 0 to 1 and offset 6");
 }
 
 #[test]

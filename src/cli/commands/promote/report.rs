@@ -50,7 +50,8 @@ fn topics_of<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> Option<String> 
 }
 
 pub(super) fn shortfall((log, missing): &Shortfall) -> String {
-    format!("the copy of {} has lost {}", log.name, offset_range(missing))
+    let ranges = Vec::from_iter(missing.iter().map(offset_range));
+    format!("the copy of {} has lost {}", log.name, ranges.join(" and "))
 }
 
 /// One sentence for each of the first logs, and one for the rest.
