@@ -55,6 +55,7 @@ def check_clients_read_topics_of_every_codec() -> None:
         for codec in "gzip", "snappy", "lz4", "zstd":
             result(admin.create_topics([NewTopic("orders", 1, config={"compression.type": codec})]))
             produce("orders", [{"value": value} for value in PLAIN])
-            produce("orders", [{"value": value} for value in COMPRESSED], compression_type=codec)
+            # The producer waits for its flush. A delay would otherwise split off a small batch, which is rewritten.
+            produce("orders", [{"value": value} for value in COMPRESSED], compression_type=codec, linger_ms=1000 * WAIT)
             read_with_all_clients(codec)
             result(admin.delete_topics(["orders"]))
