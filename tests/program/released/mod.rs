@@ -1,7 +1,7 @@
 //! What the released program offers. Scripts and clients rely on it, so nothing of it may vanish.
 //!
 //! - `command_line`: subcommands, arguments, flags and their values, environment variables, exit codes, fields of JSON
-//! - `directories`, and `format_5` to `format_10`: what it has stored
+//! - `directories`, and `format_5` to `format_11`: what it has stored
 //! - `library`: what can be used of the crate
 //! - `server`: routes, parameters, statuses and fields of HTTP; methods and fields of gRPC; Kafka's APIs and their
 //!   versions; metrics
@@ -13,6 +13,7 @@
 mod command_line;
 mod directories;
 mod format_10;
+mod format_11;
 mod format_5;
 mod format_6;
 mod format_7;
