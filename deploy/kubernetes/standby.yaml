@@ -41,7 +41,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: standby
-          image: registry.example.com/proglog:0.1.9
+          image: registry.example.com/proglog:0.2.0
           args: [backup, /backup/log, --follow, --prune, "--metrics-addr=0.0.0.0:9400"]
           env:
             - {name: PROGLOG_SERVER, value: "log-a:8400,log-b:8400,log-c:8400"}

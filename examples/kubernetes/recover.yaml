@@ -8,7 +8,7 @@ spec:
     {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
   containers:
     - name: recover
-      image: proglog:0.1.9
+      image: proglog:0.2.0
       args: [--dir, /data/log, cluster, recover]
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       volumeMounts: [{name: data, mountPath: /data}]

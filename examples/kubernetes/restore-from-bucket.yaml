@@ -26,7 +26,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: copy
-          image: proglog:0.1.9
+          image: proglog:0.2.0
           args: [--dir, /data/log, restore, "s3://backups/proglog", --take-over, --yes]
           # For another server than Amazon's, add AWS_ENDPOINT_URL. For a private CA, mount it, and add SSL_CERT_FILE.
           env: [{name: AWS_REGION, value: eu-central-1}]
@@ -36,7 +36,7 @@ spec:
           volumeMounts: [{name: data, mountPath: /data}]
       containers:
         - name: promote
-          image: proglog:0.1.9
+          image: proglog:0.2.0
           args: [--dir, /data/log, promote, --yes, --node-name, proglog-0]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: data, mountPath: /data}]

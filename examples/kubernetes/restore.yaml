@@ -23,13 +23,13 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: copy
-          image: proglog:0.1.9
+          image: proglog:0.2.0
           args: [--dir, /data/log, restore, /backup/log]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: backup, mountPath: /backup, readOnly: true}, {name: data, mountPath: /data}]
       containers:
         - name: promote
-          image: proglog:0.1.9
+          image: proglog:0.2.0
           args: [--dir, /data/log, promote, --yes, --node-name, proglog-0]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: data, mountPath: /data}]

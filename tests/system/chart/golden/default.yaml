@@ -7,9 +7,9 @@ metadata:
   labels:
     app.kubernetes.io/name: "proglog"
     app.kubernetes.io/instance: "proglog"
-    app.kubernetes.io/version: "0.1.9"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: proglog-0.1.9
+    helm.sh/chart: proglog-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -41,9 +41,9 @@ metadata:
   labels:
     app.kubernetes.io/name: "proglog"
     app.kubernetes.io/instance: "proglog"
-    app.kubernetes.io/version: "0.1.9"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: proglog-0.1.9
+    helm.sh/chart: proglog-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -61,9 +61,9 @@ metadata:
   labels:
     app.kubernetes.io/name: "proglog"
     app.kubernetes.io/instance: "proglog"
-    app.kubernetes.io/version: "0.1.9"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: proglog-0.1.9
+    helm.sh/chart: proglog-0.2.0
 spec:
   type: ClusterIP
   selector:
@@ -82,9 +82,9 @@ metadata:
   labels:
     app.kubernetes.io/name: "proglog"
     app.kubernetes.io/instance: "proglog"
-    app.kubernetes.io/version: "0.1.9"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: proglog-0.1.9
+    helm.sh/chart: proglog-0.2.0
     app.kubernetes.io/component: peers
 spec:
   clusterIP: None
@@ -105,9 +105,9 @@ metadata:
   labels:
     app.kubernetes.io/name: "proglog"
     app.kubernetes.io/instance: "proglog"
-    app.kubernetes.io/version: "0.1.9"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: proglog-0.1.9
+    helm.sh/chart: proglog-0.2.0
 spec:
   replicas: 3
   serviceName: proglog-peers
@@ -159,7 +159,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proglog
-          image: "proglog:0.1.9"
+          image: "proglog:0.2.0"
           imagePullPolicy: IfNotPresent
           args:
             - serve
@@ -256,7 +256,7 @@ spec:
   # Only one: `helm test --logs` doesn't show why an init container or a second container failed.
   containers:
     - name: append
-      image: "proglog:0.1.9"
+      image: "proglog:0.2.0"
       imagePullPolicy: IfNotPresent
       args: [append, /input/record]
       env:
