@@ -13,8 +13,8 @@ use super::member::outcome::to_rejection;
 use super::member::request::to_log;
 use super::peers::keepalive;
 use super::peers::peer::Peer;
-use super::peers::protocol::{INCOMPATIBLE, TOPICS_PROTOCOL, WAL_PROTOCOL, is_compatible};
-use super::raft::{ChangeError, boundary_checkpoint};
+use super::peers::protocol::{INCOMPATIBLE, is_compatible};
+use super::raft::ChangeError;
 use super::requests::forwarded;
 use super::requests::peer_copy::record_lost;
 use super::runtime::machine::{now_us, spawn_blocking};
@@ -192,7 +192,6 @@ impl Peers for PeersService {
         request: Request<Streaming<peers::AppendEntriesRequest>>,
     ) -> Result<Response<Responses>, Status> {
         let member = self.own_member()?;
-        let has_keepalive = keepalive::is_requested(&request);
         let state = Arc::clone(&self.state);
         let requests = request.into_inner().then(move |request| {
             let service = PeersService { state: Arc::clone(&state) };
@@ -208,7 +207,7 @@ impl Peers for PeersService {
         let responses = responses.map(move |response| {
             response.map(|response| peers::AppendEntriesResponse { incarnation, ..response })
         });
-        Ok(keepalive::respond(responses, has_keepalive))
+        Ok(keepalive::respond(responses))
     }
 
     async fn vote(
@@ -234,16 +233,6 @@ impl Peers for PeersService {
         self.member(route)?.receive_snapshot(vote, checkpoint).await.map(Response::new)
     }
 
-    async fn install_boundary(
-        &self,
-        request: Request<peers::InstallBoundaryRequest>,
-    ) -> Result<Response<peers::RaftVote>, Status> {
-        let request = request.into_inner();
-        let member = self.member(request.route)?;
-        let checkpoint = boundary_checkpoint(&request);
-        member.receive_snapshot(request.vote, checkpoint).await.map(Response::new)
-    }
-
     async fn get_frames(
         &self,
         request: Request<peers::FramesRequest>,
@@ -264,18 +253,12 @@ impl Peers for PeersService {
             log.note_copy(Offset(request.start), now_us());
         }
 
-        let is_old = request.route.is_some_and(|route| route.highest_protocol < TOPICS_PROTOCOL);
         let read = move |log: &Log| {
             let range = Offset(request.start)..Offset(request.end);
             let form = FrameForm::accepted(request.accepts_batches, request.accepts_fast_codecs);
             log.read_frames_as(range, form).map(peers::Frames::from)
         };
         let frames = match self.read(request.route, request.log, read).await {
-            Ok(frames) if is_old && frames.compacted_to > 0 => {
-                return Err(Status::failed_precondition(
-                    "upgrade this node to copy a compacted log",
-                ));
-            }
             Ok(frames) => frames,
             // The records may have been removed during the read.
             Err(status) => match member.removed_frames(&request) {
@@ -317,11 +300,6 @@ impl Peers for PeersService {
     ) -> Result<Response<peers::LeadershipTransferResponse>, Status> {
         let request = request.into_inner();
         let member = self.member(request.route)?;
-        // This node's campaign would fail, and only raise the term.
-        let is_from_old = request.route.is_some_and(|route| route.highest_protocol < WAL_PROTOCOL);
-        if request.successor == member.id() && is_from_old && !member.can_be_elected() {
-            return Ok(Response::new(peers::LeadershipTransferResponse { accepted: false }));
-        }
         member.consensus.handle_leadership_transfer(request).await.map(Response::new)
     }
 
@@ -331,13 +309,6 @@ impl Peers for PeersService {
     ) -> Result<Response<peers::Entries>, Status> {
         let peers::EntriesRequest { route, start, end, term } = request.into_inner();
         let copies = self.member(route)?.consensus.copies(start..end, term).await?;
-        let is_round =
-            |entry: &peers::Entry| matches!(entry.payload, Some(entry::Payload::Round(_)));
-        if route.is_some_and(|route| route.highest_protocol < WAL_PROTOCOL)
-            && copies.entries.iter().any(is_round)
-        {
-            return Err(Status::failed_precondition(INCOMPATIBLE));
-        }
         Ok(Response::new(copies))
     }
 
@@ -355,9 +326,8 @@ impl Peers for PeersService {
         request: Request<Streaming<peers::Proposal>>,
     ) -> Result<Response<AppendResponses>, Status> {
         let member = self.own_member()?;
-        let has_keepalive = keepalive::is_requested(&request);
         let responses = forwarded::responses(member.clone(), request.into_inner());
-        Ok(keepalive::respond(responses.map(Ok), has_keepalive))
+        Ok(keepalive::respond(responses.map(Ok)))
     }
 
     async fn get_read_index(

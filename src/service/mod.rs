@@ -37,7 +37,6 @@ pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures}
 pub use disk::{DiskUse, DiskWatch, WatermarkError, Watermarks};
 pub use error::ServiceError;
 pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
-pub(crate) use logs::access::ACCESS_NEEDS_UPGRADE;
 pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedLog};
 pub(crate) use logs::backlog::Backlogs;
 pub(crate) use logs::broker_state::{BrokerState, BrokerWatch};

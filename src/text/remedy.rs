@@ -26,8 +26,8 @@ pub(crate) fn restore_topic(topic: &LogName, server: &str) -> String {
     };
     format!(
         "if the backup in DEST has these records, a running server can mend the topic alone: `proglog topics restore {words}` \
-         shows what would change, and the same command without --dry-run does it. That may set groups back, brings \
-         back the removed records that the backup has, and may end a rollback, which the dry run then says"
+         shows what would change, and the same command without --dry-run does it. That may set groups back, and \
+         brings back the removed records that the backup has"
     )
 }
 

@@ -22,7 +22,7 @@ image:
   # Names of secrets.
   pullSecrets: []
 
-# During an upgrade: the previous release, such as "0.1.8". The nodes then write nothing that it can't read, so
+# During an upgrade: the previous release, such as "0.1.9". The nodes then write nothing that it can't read, so
 # `helm rollback` stays possible. Newer features are off until this is empty again: docs/upgrading.md.
 compatibleWith: ""
 

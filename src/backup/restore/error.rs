@@ -103,10 +103,8 @@ pub(crate) enum RestoreError {
     )]
     MisplacedKey { topic: LogName, fits: Partitioner },
 
-    /// The first check has found that the swap would guard the clients, and a later one hasn't.
-    #[error(
-        "a node hasn't reported its version since it has restarted, or has come back as an older one"
-    )]
+    /// The server's swap wouldn't guard the clients. A leader of version 0.1.9 first has to hear from every member.
+    #[error("a node hasn't reported its version since it has restarted, or runs an older one")]
     OlderNode,
 
     /// `clients` has the ids and addresses of the producers.

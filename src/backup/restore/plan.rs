@@ -29,8 +29,8 @@ pub(crate) type LeftOut = (LogName, Range<Offset>);
 pub(crate) struct Plan<'a> {
     pub(super) server: &'a dyn Server,
     options: &'a Options,
-    /// `None` if the server is too old to check a restore. It then makes its own checks when the restore begins.
-    checked: Option<CheckRestoreResponse>,
+    /// The server's response to the first check.
+    pub(super) checked: CheckRestoreResponse,
     /// Whether the server has found records beyond its retention, and the user accepts their loss.
     loses_records: bool,
 }
@@ -42,13 +42,13 @@ impl<'a> Plan<'a> {
         logs: &[RestoredLog],
         options: &'a Options,
     ) -> Result<Plan<'a>, RestoreError> {
-        let mut plan = Plan { server, options, checked: None, loses_records: false };
-        let check = |accepts_loss| server.check_restore(logs, accepts_loss);
-        let needs_check = options.is_dry_run || logs.iter().any(|log| log.entry.is_replacement);
-        plan.checked = match plan.with_consent(check) {
-            Err(error) if error.is(Rejection::UpgradeNeeded) && !needs_check => None,
-            checked => Some(checked?),
-        };
+        let checked = CheckRestoreResponse::default();
+        let mut plan = Plan { server, options, checked, loses_records: false };
+        plan.checked =
+            plan.with_consent(|accepts_loss| server.check_restore(logs, accepts_loss))?;
+        if !plan.checked.guards_clients && logs.iter().any(|log| log.entry.is_replacement) {
+            return Err(RestoreError::OlderNode);
+        }
         match plan.existing_topics().first() {
             Some(name) if !options.is_dry_run => {
                 Err(CatalogError::TopicExists { name: name.clone() }.into())
@@ -58,7 +58,7 @@ impl<'a> Plan<'a> {
     }
 
     pub(crate) fn existing_topics(&self) -> &[String] {
-        self.checked.as_ref().map(|checked| &checked.existing_topics[..]).unwrap_or_default()
+        &self.checked.existing_topics
     }
 
     /// Whether retention is going to remove restored records at once.
@@ -66,29 +66,14 @@ impl<'a> Plan<'a> {
         self.loses_records
     }
 
-    /// Whether the server's swap keeps consumers from jumping. An older release doesn't, nor one that stays compatible.
-    pub(crate) fn guards_clients(&self) -> bool {
-        self.checked.as_ref().is_some_and(|checked| checked.guards_clients)
-    }
-
-    /// The newest release to which the server can roll back now, but can't after a swap.
-    pub(crate) fn ends_rollback_to(&self) -> Option<&str> {
-        Some(self.checked.as_ref()?.ends_rollback_to.as_str()).filter(|release| !release.is_empty())
-    }
-
-    /// The server's response to the first check.
-    pub(super) const fn checked(&self) -> Option<&CheckRestoreResponse> {
-        self.checked.as_ref()
-    }
-
-    /// The server's own size limit, as far as it has told.
-    pub(super) fn server_limit(&self) -> Option<u64> {
-        self.checked.as_ref()?.retain_bytes
+    /// The server's own size limit.
+    pub(super) const fn server_limit(&self) -> Option<u64> {
+        self.checked.retain_bytes
     }
 
     /// What a dry run has to know of the server. `None` in a real run.
     pub(super) fn of_dry_run(&self) -> Option<&CheckRestoreResponse> {
-        if self.options.is_dry_run { self.checked.as_ref() } else { None }
+        self.options.is_dry_run.then_some(&self.checked)
     }
 
     /// Stages the logs, and gives them their new ids. Returns the server's own size limit.
@@ -113,13 +98,10 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// The retention that the server applies to a log with these settings, as far as it has told.
+    /// The retention that the server applies to a log with these settings.
     pub(crate) fn retention_of(&self, settings: &LogSettings) -> Retention {
-        let of_server = self.checked.as_ref().map(|checked| Retention {
-            max_age: checked.retain_age_ms.map(Duration::from_millis),
-            max_bytes: checked.retain_bytes,
-        });
-        of_server.unwrap_or_default().with(settings)
+        let max_age = self.checked.retain_age_ms.map(Duration::from_millis);
+        Retention { max_age, max_bytes: self.checked.retain_bytes }.with(settings)
     }
 
     /// Lets each log begin after the records that the server would remove at once, if their loss is accepted.
@@ -129,7 +111,7 @@ impl<'a> Plan<'a> {
         sources: &mut [SourceLog],
     ) -> Result<Vec<LeftOut>, RestoreError> {
         let mut left_out = Vec::new();
-        let Some(checked) = &self.checked else { return Ok(left_out) };
+        let checked = &self.checked;
         if !self.loses_records {
             return Ok(left_out);
         }
@@ -159,7 +141,7 @@ impl<'a> Plan<'a> {
         logs: &[RestoredLog],
         n_bytes: u64,
     ) -> Result<(), RestoreError> {
-        let Some(checked) = &self.checked else { return Ok(()) };
+        let checked = &self.checked;
         let mut unchecked = self.server.node_names().unwrap_or_default();
         unchecked.retain(|name| checked.disks.iter().all(|disk| disk.node != *name));
         if let Some(nodes) = named("node", &unchecked) {

@@ -58,18 +58,14 @@ pub(crate) struct Replacement<'a> {
 }
 
 impl<'a> Replacement<'a> {
-    /// Whether a topic exists, or has consumers. Otherwise an ordinary restore does the same, also on an older server.
+    /// Whether a topic exists, or has consumers. Otherwise an ordinary restore does the same.
     pub(crate) fn is_needed(
         server: &dyn Server,
         logs: &[RestoredLog],
     ) -> Result<bool, RestoreError> {
         match server.check_restore(logs, true).map_err(RestoreError::Step) {
             Ok(checked) => Ok(!checked.existing_topics.is_empty()),
-            Err(error)
-                if error.is(Rejection::GroupActive) || error.is(Rejection::UpgradeNeeded) =>
-            {
-                Ok(true)
-            }
+            Err(error) if error.is(Rejection::GroupActive) => Ok(true),
             Err(error) => Err(error),
         }
     }
@@ -135,9 +131,7 @@ impl<'a> Replacement<'a> {
             topic.check_lost_start(self.options.accepts_loss)?;
         }
         // Only the copy shows whether a key moves, and the server may restart before that.
-        if let Some(checked) = plan.checked() {
-            self.producers.note(checked);
-        }
+        self.producers.note(&plan.checked);
         self.plan = Some(plan);
         self.check_producers(true)
     }
@@ -261,25 +255,15 @@ impl<'a> Replacement<'a> {
     }
 
     fn swap(&mut self, destination: Destination<'_>, may_pause: bool) -> Result<(), RestoreError> {
-        // The user gets no warning that groups may jump, so even another leader has to prevent that.
-        let must_store_ends =
-            self.plan.as_ref().is_some_and(|plan| plan.guards_clients() && plan.loses_records());
-        if must_store_ends {
-            // A server that has come back as 0.1.7 would ignore the swap's condition.
-            self.check_guards(&self.topics[0].planned()[..1])?;
-        }
         self.check_producers(self.options.accepts_loss)?;
         self.topics.iter_mut().try_for_each(|topic| topic.reach_live_ends(destination))?;
         let swap = Swap {
             successors: self.topics.iter().flat_map(Topic::successors).collect(),
             live: self.topics.iter().flat_map(Topic::copied).collect(),
             may_pause,
-            must_store_ends,
         };
         match self.server.replace_topics(&swap).map_err(RestoreError::Step) {
-            Err(error) if must_store_ends && error.is(Rejection::UpgradeNeeded) => {
-                Err(RestoreError::OlderNode)
-            }
+            Err(error) if error.is(Rejection::UpgradeNeeded) => Err(RestoreError::OlderNode),
             swapped => swapped,
         }
     }
@@ -295,8 +279,7 @@ impl<'a> Replacement<'a> {
     /// This needn't be a part of the swap. A producer that isn't listed yet has appended nothing that was copied, so its
     /// first record lets the swap fail.
     fn check_producers(&mut self, only_warns: bool) -> Result<(), RestoreError> {
-        if !self.plan.as_ref().is_some_and(Plan::guards_clients) || (only_warns && self.has_warned)
-        {
+        if only_warns && self.has_warned {
             return Ok(());
         }
         let guarded = self.topics.iter().filter(|topic| topic.may_mislead_producers());

@@ -102,9 +102,7 @@ fn start(
     let n_interfaces = interfaces.n_for_clients() + kafka.count();
     let mut config = args.limits.to_config(args.log.max_record_bytes, n_interfaces)?;
     config.grace = args.grace;
-    let may_roll_back = args.logs.compatible_with.is_some();
-    config.protection =
-        args.security.load(args.kafka.has_listener_without_sasl(), may_roll_back)?;
+    config.protection = args.security.load(args.kafka.has_listener_without_sasl())?;
     config.http_names = [&args.security.http_name[..], &args.security.http_origin].concat();
     config.http_host = args.listen.http_host();
 

@@ -145,6 +145,7 @@ mod tests {
             cluster,
             members: to_members(&peers(members)),
             leader: u64::from(!members.is_empty()),
+            highest_protocol: 12,
             ..NodeInfo::default()
         };
         SeedResponse { address: format!("{name}:8401"), info: Ok(info) }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
-use crate::cluster::peers::protocol::WAL_PROTOCOL;
+use crate::cluster::peers::protocol::PROTOCOLS;
 use crate::service::BrokerState;
 use crate::wire::kafka::api_key::ApiKey;
 
@@ -48,10 +48,12 @@ pub(crate) fn current(node: &NodeState, member: &Member) -> BrokerState {
     }
 }
 
-/// Nodes of the first protocol have no Kafka listener. A node that has never responded doesn't count either: it would
-/// lock out the clients that need newer versions for as long as it is down.
+/// A node that was last seen with a protocol below the lowest doesn't count, since it can only return upgraded. Nor
+/// does one that has never responded: it would lock out the clients that need newer versions for as long as it is down.
 fn older_protocol(member: &Member) -> Option<u32> {
     let members = member.consensus.status().members.into_iter();
     let protocols = members.map(|other| member.links.peer_table.last_protocol(other.id));
-    protocols.filter(|protocol| (WAL_PROTOCOL..ApiKey::newest_protocol()).contains(protocol)).min()
+    protocols
+        .filter(|protocol| (*PROTOCOLS.start()..ApiKey::newest_protocol()).contains(protocol))
+        .min()
 }

@@ -27,8 +27,6 @@ pub(super) const NO_SPARE_VOTER: &str = "if one more fails, nothing can be appen
 
 const GIVES_WAY: &str = "because of this damage it leaves the leadership to intact voters; ";
 
-const OLD_VERSION: &str = "it runs an older version, which follows no upgraded leader: upgrade it";
-
 /// After this many election timeouts without a leader, the election counts as failed.
 const ELECTION_TIMEOUTS: u32 = 6;
 
@@ -86,14 +84,12 @@ impl<'a> Diagnosis<'a> {
 
         // If two nodes have diverged, the problem is reported for the fenced one.
         let blocked = peer.block_reason().filter(|_| !self.state.peer_table.is_fenced(self.me.id));
-        let is_old = silence.is_some() && !self.member.is_upgraded(node.id);
         if let Some(unreachable) = self.unreachable(node, &peer, silence) {
             return Some(unreachable);
         }
 
-        let main = is_old
-            .then(|| OLD_VERSION.to_owned())
-            .or_else(|| self.own_problem(node, &info))
+        let main = self
+            .own_problem(node, &info)
             .or_else(|| blocked.map(str::to_owned))
             .or_else(|| slow_round_trip(peer.round_trip()?, self.state.config.timing.heartbeat))
             .or_else(|| wrong_clock(clock_ms?, &self.me.name))

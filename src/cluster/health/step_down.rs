@@ -79,9 +79,7 @@ impl Others {
         // On a slow link a large entry takes long, whoever leads.
         let makes_progress = |info: &NodeInfo| {
             let is_awaited = matched.get(&info.id).is_some_and(|end| *end <= Some(committed_end));
-            // Version 0.1.1 doesn't say whether it receives, and has no fingerprint.
-            let receives = info.is_receiving || info.fingerprint.is_none();
-            is_awaited && (info.is_copying_snapshot || receives && !info.is_out_of_space)
+            is_awaited && (info.is_copying_snapshot || info.is_receiving && !info.is_out_of_space)
         };
         let is_stalled =
             member.consensus.has_uncommitted() && !self.gossip.iter().any(makes_progress);

@@ -101,11 +101,7 @@ impl Backend for Frontend {
     fn read_barrier(&self) -> Reply<'_, Arc<Catalog>> {
         Box::pin(async {
             self.wait_for_read_index().await?;
-            let consensus = &self.member.consensus;
-            if consensus.leadership().is_some_and(|it| !self.member.is_upgraded(it.leader)) {
-                return Err(LogError::UpgradeNeeded.into());
-            }
-            Ok(consensus.replica().whole_catalog())
+            Ok(self.member.consensus.replica().whole_catalog())
         })
     }
 
@@ -275,8 +271,7 @@ impl Backend for Frontend {
             let addresses = addresses.unwrap_or_default();
             let is_available =
                 is_own || is_leader || state.peer_table.is_available(id, GOSSIP_MAX_AGE);
-            let protocol = state.peer_table.last_protocol(id);
-            BrokerInfo { name, addresses, is_leader, is_voter, is_available, protocol }
+            BrokerInfo { name, addresses, is_leader, is_voter, is_available }
         };
         Some((member.links.cluster, status.members.iter().cloned().map(broker).collect()))
     }

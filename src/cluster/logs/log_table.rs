@@ -10,7 +10,6 @@ use tokio::sync::watch;
 
 use crate::cluster::health::monitor::Health;
 use crate::cluster::member::local_member::Member;
-use crate::cluster::peers::protocol::protocol_of;
 use crate::cluster::runtime::machine::{may_sleep, now_us};
 use crate::locks::Mutex;
 use crate::log::handles::open_logs::LogFiles;
@@ -58,7 +57,7 @@ impl NodeLogs {
         self.member.consensus.replica()
     }
 
-    /// The `--compress` of each other member. It is unknown until the member gossips, and in versions before 0.1.6.
+    /// The `--compress` of each other member. It is unknown until the member gossips.
     fn compress_flags_of_peers(&self) -> Vec<Option<bool>> {
         let flag_of = |id| self.member.links.peer_table.get(id)?.gossip?.0.retention?.compress;
         let members = self.member.consensus.status().members;
@@ -135,7 +134,7 @@ impl LogTable for NodeLogs {
         let members = consensus.status().members;
         // A node that has just joined isn't among the members that it knows.
         let mut ids = members.iter().map(|member| member.id).chain([consensus.id()]);
-        ids.all(|id| consensus.speaks(id, protocol_of(release)))
+        ids.all(|id| consensus.speaks(id, release.protocol()))
     }
 
     fn n_open(&self) -> usize {

@@ -5,7 +5,6 @@
 
 use bytes::Bytes;
 
-use crate::cluster::peers::protocol::COMPRESSION_PROTOCOL;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::node::replica::compress_round;
@@ -30,7 +29,7 @@ impl Compressor {
 
     /// Returns the round in the form in which it is replicated and stored.
     pub(super) async fn compress(&mut self, round: Bytes, consensus: &Consensus) -> Bytes {
-        if !self.count_round(round.len()) || !has_only_peers_that_decompress(consensus) {
+        if !self.count_round(round.len()) || !has_peers(consensus) {
             return round;
         }
         let plain = round.clone();
@@ -55,12 +54,9 @@ impl Compressor {
     }
 }
 
-/// Whether there are other members, and all of them can read compressed rounds. A node that is alone replicates
-/// nothing, and writing a round takes it less CPU time than compressing it.
-fn has_only_peers_that_decompress(consensus: &Consensus) -> bool {
-    let members = consensus.status().members.into_iter().map(|member| member.id);
-    let mut peers = members.filter(|id| *id != consensus.id()).peekable();
-    peers.peek().is_some() && peers.all(|id| consensus.peer_table.speaks(id, COMPRESSION_PROTOCOL))
+/// A node that is alone replicates nothing, and writing a round takes it less CPU time than compressing it.
+fn has_peers(consensus: &Consensus) -> bool {
+    consensus.status().members.iter().any(|member| member.id != consensus.id())
 }
 
 #[cfg(test)]

@@ -50,8 +50,8 @@ pub(super) struct Decider {
     appends: BTreeMap<LogId, usize>,
     /// The bytes of the compressed stored batches in the round.
     compressed_batch_bytes: usize,
-    /// For each protocol, the names of the members that were last found to lack it.
-    awaited: BTreeMap<u32, Vec<String>>,
+    /// The names of the members that were last found to be too old for a feature.
+    awaited: Vec<String>,
 }
 
 /// The end of a log, with all that was decided.
@@ -124,7 +124,7 @@ impl Decider {
             round,
             appends: Default::default(),
             compressed_batch_bytes: 0,
-            awaited: BTreeMap::new(),
+            awaited: Vec::new(),
         }
     }
 
@@ -167,12 +167,6 @@ impl Decider {
 
     /// The outcome of a request, if its round is executed.
     pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
-        if request.sets_packing()
-            && let Err(rejection) = self.require_packing()
-        {
-            return Outcome::Rejected(rejection.into());
-        }
-
         let decided = match request {
             Request::Append { log, append } => {
                 Ok(self.append(log, append).await.unwrap_or_else(Outcome::Rejected))

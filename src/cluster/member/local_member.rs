@@ -74,24 +74,6 @@ impl Member {
         self.links.to(id, &peer, lane)
     }
 
-    /// Whether a node is known to speak protocol 2.
-    pub(crate) fn is_upgraded(&self, id: u64) -> bool {
-        id == self.id() || self.links.peer_table.is_upgraded(id)
-    }
-
-    /// Whether a node is known to speak this protocol.
-    pub(crate) fn speaks(&self, id: u64, protocol: u32) -> bool {
-        self.consensus.speaks(id, protocol)
-    }
-
-    /// Whether enough voters are upgraded to elect this node.
-    pub(crate) fn can_be_elected(&self) -> bool {
-        let voters = self.consensus.status().members.into_iter().filter(|other| other.is_voter);
-        let (upgraded, old): (Vec<_>, Vec<_>) =
-            voters.partition(|voter| self.is_upgraded(voter.id));
-        upgraded.len() > old.len()
-    }
-
     /// Removes a log's records on all nodes, up to the start of this leader's segment that holds `before`. Returns the
     /// new lowest offset. The removal `is_requested` by a client, or else made by retention.
     pub(crate) async fn truncate_before(

@@ -388,6 +388,6 @@ mod tests {
             thread,
         )
         .describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 13));
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (12, 14));
     }
 }

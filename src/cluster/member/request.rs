@@ -1,16 +1,12 @@
 //! A request that only the leader can decide, and its encoding for a node that forwards it.
 
-use crate::cluster::peers::protocol::{
-    COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
-    WAL_PROTOCOL, protocol_of,
-};
 use crate::log::access::AccessChange;
 use crate::log::copies::restore::RestoreStep;
 use crate::log::producers::Claim;
 use crate::log::{
     BatchCodec, Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName,
-    Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, StoredFeature, TopicAction,
-    TopicChange, TransactionChange,
+    Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
+    TransactionChange,
 };
 use crate::service::{Append, Batch, LogRef, NewRecord, Producer, Records};
 use crate::wire::peers::catalog_change::Kind;
@@ -26,8 +22,7 @@ pub(crate) enum Request {
     Change(Change),
     Topic(TopicChange),
     Restore(RestoreStep),
-    /// A change of rules or users. It is sent only if the catalog has some or all members can store them, so it needs
-    /// no protocol. A leader with `--compatible-with` reports an older one, and still has to take a revocation.
+    /// A change of rules or users.
     Access(AccessChange),
     /// A change by a Kafka coordinator, which counts only in its term. It is never forwarded.
     AsLeader {
@@ -73,52 +68,6 @@ impl Request {
         let Request::Append { append, .. } = self else { return None };
         let Records::Separate(batch) = &append.records else { return None };
         batch.expected_offset
-    }
-
-    /// The oldest protocol whose leaders can take the request. Protocol 1 ignores an idempotency key, as it does for
-    /// its own clients.
-    pub(crate) fn protocol(&self) -> u32 {
-        match self {
-            // An older leader would drop the number, and so append the batch outside of its transaction.
-            Request::Append { append, .. } if append.origin().transaction > 0 => {
-                TRANSACTIONS_PROTOCOL
-            }
-            Request::Transaction { .. } => TRANSACTIONS_PROTOCOL,
-            Request::Restore(RestoreStep::Cancel(_)) => {
-                protocol_of(StoredFeature::Replacements.since())
-            }
-            Request::Restore(step) => protocol_of(step.feature().since()),
-            Request::Append { log, append }
-                if log.0.is_default()
-                    && append.producer.is_none_or(|(claim, _)| Producer { claim }.is_key()) =>
-            {
-                1
-            }
-            Request::Topic(change) if change.definition.producer_codec.is_some() => {
-                COMPRESSION_PROTOCOL
-            }
-            Request::Topic(change) if change.definition.is_required => DEFINITIONS_PROTOCOL,
-            Request::Topic(_) | Request::Change(Change::Group(..)) => TOPICS_PROTOCOL,
-            // An older leader would drop these settings, and report success.
-            _ if self.sets_packing() => TOPICS_PROTOCOL,
-            _ => WAL_PROTOCOL,
-        }
-    }
-
-    /// Whether the request gives a log a setting about packing.
-    pub(crate) fn sets_packing(&self) -> bool {
-        match self {
-            Request::Change(Change::Create { settings, .. })
-            | Request::Topic(TopicChange {
-                action: TopicAction::Create { settings, .. }, ..
-            }) => settings.has_packing(),
-            Request::Change(Change::Configure { change, .. })
-            | Request::Topic(TopicChange {
-                action: TopicAction::Configure { settings: change, .. },
-                ..
-            }) => change.settings().has_packing(),
-            _ => false,
-        }
     }
 
     pub(crate) fn to_message(&self) -> peers::Proposal {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 
 use super::local_member::Member;
 use crate::cluster::peers::channels::Lane;
@@ -130,8 +130,7 @@ impl Member {
         self.fetch_frames(source, source.request(id, range)).await
     }
 
-    /// The producer table of a log that has reached `end`. A peer with version 0.1.4 sends its saved table, or no bytes
-    /// if it has none or has removed the record at `end`.
+    /// The producer table of a log that has reached `end`.
     pub(super) async fn fetch_producers(
         &self,
         source: &mut Source,
@@ -139,11 +138,7 @@ impl Member {
         end: Offset,
     ) -> Result<Vec<u8>, Status> {
         let request = FramesRequest { with_producers: true, ..source.request(id, end..end) };
-        match self.fetch_frames(source, request).await {
-            // A leader with protocol 1 has no producers, and serves no frames.
-            Err(status) if status.code() == Code::Unimplemented => Ok(Vec::new()),
-            fetched => Ok(fetched?.producers.into()),
-        }
+        Ok(self.fetch_frames(source, request).await?.producers.into())
     }
 
     /// A log's outcomes, from a peer that has applied the snapshot. `None` if the cluster has deleted the log.
@@ -238,8 +233,7 @@ mod tests {
         let peer = peers::NodeInfo {
             id: 9,
             peer_address: silent.local_addr().expect("an address").to_string(),
-            lowest_protocol: 1,
-            highest_protocol: 2,
+            highest_protocol: 12,
             ..peers::NodeInfo::default()
         };
         member.links.peer_table.note_gossip(peer.clone());

@@ -2,8 +2,7 @@
 //!
 //! On a slow link an HTTP/2 ping queues behind a large request and times out, which would cancel a transfer that makes
 //! progress. So the receiver sends an empty response whenever it has had none to send for a while. A caller that
-//! receives them sends no pings, and knows that its peer is alive. It has to ask for them, since version 0.1.0 doesn't
-//! know them.
+//! receives them sends no pings, and knows that its peer is alive.
 
 use std::time::Duration;
 
@@ -18,25 +17,17 @@ const METADATA_KEY: &str = "proglog-keepalive";
 /// Well below the interval of pings.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// A request that asks for keepalive responses.
+/// A request that asks for keepalive responses. A node of version 0.1.9 sends none otherwise.
 pub(crate) fn request<T>(messages: T) -> Request<T> {
     let mut request = Request::new(messages);
     request.metadata_mut().insert(METADATA_KEY, MetadataValue::from_static("true"));
     request
 }
 
-pub(crate) fn is_requested<T>(request: &Request<T>) -> bool {
-    request.metadata().contains_key(METADATA_KEY)
-}
-
-/// Responds with a stream, and fills its pauses with keepalive responses if they were requested.
+/// Responds with a stream, and fills its pauses with keepalive responses.
 pub(crate) fn respond<T: Default + Send + 'static>(
     responses: impl Stream<Item = Result<T, Status>> + Send + 'static,
-    is_requested: bool,
 ) -> Response<BoxStream<'static, Result<T, Status>>> {
-    if !is_requested {
-        return Response::new(responses.boxed());
-    }
     let filled = stream::unfold(responses.boxed(), |mut responses| async move {
         let next = timeout(INTERVAL, responses.next()).await;
         Some((next.unwrap_or_else(|_| Some(Ok(T::default())))?, responses))

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::fencing::{FenceReason, FencingState, Incarnation};
 use super::leader_causes::LeaderCauses;
 use super::peer_file::{self, Release, Remembered};
-use super::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible, reported_protocol};
+use super::protocol::{INCOMPATIBLE, PROTOCOLS, is_compatible, reported_protocol};
 use crate::locks::Mutex;
 use crate::log;
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
@@ -107,9 +107,9 @@ impl PeerState {
         is_accepted
     }
 
-    /// Notes the highest protocol of its current incarnation. A peer that names none speaks the first.
+    /// Notes the highest protocol of its current incarnation.
     fn note_protocol(&mut self, protocol: u32) {
-        self.release.protocol = protocol.max(1);
+        self.release.protocol = protocol;
         self.release.incarnation = self.fencing.incarnation();
     }
 
@@ -120,14 +120,14 @@ impl PeerState {
 
     /// Why traffic with it is blocked, if it is: it is fenced, has diverged, or its version is incompatible.
     pub(crate) fn block_reason(&self) -> Option<&'static str> {
-        let is_incompatible = || {
-            let gossip = self.gossip.as_ref().map(|(gossip, _)| gossip);
-            gossip.is_some_and(|gossip| {
-                !is_compatible(gossip.lowest_protocol, gossip.highest_protocol)
-            })
-        };
         let diverged = self.has_diverged.then_some(DIVERGED);
-        self.fence_reason().or(diverged).or_else(|| is_incompatible().then_some(INCOMPATIBLE))
+        self.fence_reason().or(diverged).or_else(|| self.is_incompatible().then_some(INCOMPATIBLE))
+    }
+
+    /// Only gossip counts. The protocol in the peer table's file may be from before all nodes were upgraded together.
+    fn is_incompatible(&self) -> bool {
+        let gossip = self.gossip.as_ref();
+        gossip.is_some_and(|(info, _)| !is_compatible(info.lowest_protocol, info.highest_protocol))
     }
 }
 
@@ -173,6 +173,13 @@ impl PeerTable {
         // A peer that doesn't know of a fence could make a quorum with the fenced node.
         let is_fenced = peer.fence_reason().is_some();
         let reports = if is_fenced { Vec::new() } else { info.reports.clone() };
+        if !is_compatible(info.lowest_protocol, info.highest_protocol) && !peer.is_incompatible() {
+            tracing::error!(
+                "node {} runs proglog {}, and is refused: {INCOMPATIBLE}",
+                info.name,
+                info.version
+            );
+        }
         peer.note_protocol(info.highest_protocol);
         peer.release.version.clone_from(&info.version);
         peer.gossip = Some((info, Instant::now()));
@@ -236,15 +243,10 @@ impl PeerTable {
         self.all.lock().get(&id).map_or(0, |peer| peer.release.protocol)
     }
 
-    /// Whether a peer is known to speak protocol 2. There is no way back from that, since its directory was migrated.
-    pub(crate) fn is_upgraded(&self, id: u64) -> bool {
-        self.last_protocol(id) >= WAL_PROTOCOL
-    }
-
     /// Whether a peer is known to speak this protocol. What it has said counts while it is down, but not once it has
-    /// started again: it may have been rolled back.
+    /// started again: it may have been rolled back. A peer without the lowest protocol gets no traffic at all.
     pub(crate) fn speaks(&self, id: u64, protocol: u32) -> bool {
-        if protocol == 1 {
+        if protocol <= *PROTOCOLS.start() {
             return true;
         }
         let all = self.all.lock();

@@ -17,7 +17,7 @@ use super::types::{Data, Types, entry_id, log_id, log_vote, raft_vote};
 use crate::cluster::peers::leader_causes::LeaderCauses;
 use crate::log::Offset;
 use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
-use crate::log::node::wal::{Boundary, EntryId, Vote};
+use crate::log::node::wal::{EntryId, Vote};
 use crate::wire::peers::{self, Done, Route, append_entries_response, entry};
 
 fn missing(part: &str) -> Status {
@@ -196,17 +196,6 @@ pub(crate) fn to_vote_response(
 ) -> Result<VoteResponse<Types>, Status> {
     let last = response.last.map(to_id);
     Ok(VoteResponse::new(to_vote(response.vote)?, last, response.granted))
-}
-
-/// The checkpoint that a snapshot of protocol 1 stands for.
-pub(crate) fn boundary_checkpoint(request: &peers::InstallBoundaryRequest) -> Checkpoint {
-    let membership = request.membership_id.map(|id| (to_entry_id(id), request.membership.to_vec()));
-    Checkpoint::of_boundary(Boundary {
-        last: request.last.map(to_entry_id),
-        next_offset: Offset(request.next_offset),
-        membership,
-        floor: Offset(request.log_start_offset),
-    })
 }
 
 pub(crate) fn snapshot_meta(

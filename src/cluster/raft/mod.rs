@@ -9,7 +9,6 @@
 //!
 //! Invariants
 //! - No type of openraft reaches a disk or the network, so upgrading it changes code only.
-//! - A node leads only nodes of protocol 2: an older one would store a round as a blank entry.
 //! - A read index is confirmed by a quorum that responded after the read began.
 
 mod consensus;
@@ -30,7 +29,6 @@ mod types;
 pub(crate) use self::consensus::{COMMIT_TIMEOUT, Consensus, ProposeError};
 pub(crate) use self::member_list::{list_of_one, read_list};
 pub(crate) use self::membership_changes::{ChangeError, ChangeLock, Changed};
-pub(crate) use self::messages::boundary_checkpoint;
 pub(crate) use self::network::links::Links;
 pub use self::options::Timing;
 pub(crate) use self::progress::Leadership;

@@ -2,13 +2,10 @@
 
 use std::sync::Weak;
 
-use tonic::Code;
-
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::{from_rejection, no_leader, to_rejection};
 use crate::cluster::peers::channels::Lane;
-use crate::log::LogError;
 use crate::service::{BucketAction, BucketStatus, ServiceError, serve_bucket_request};
 use crate::wire::peers::{BucketRequest, BucketResponse};
 
@@ -33,7 +30,6 @@ pub(crate) async fn ask_leader(
     match client.ask_bucket(request).await.map(tonic::Response::into_inner) {
         Ok(BucketResponse { rejection: Some(rejection), .. }) => Err(from_rejection(rejection)),
         Ok(BucketResponse { status, .. }) => Ok(status.unwrap_or_default().into()),
-        Err(status) if status.code() == Code::Unimplemented => Err(LogError::UpgradeNeeded.into()),
         Err(_) => Err(no_leader()),
     }
 }

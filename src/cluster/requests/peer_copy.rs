@@ -35,7 +35,7 @@ pub(crate) fn peers(member: &Member) -> Vec<u64> {
 pub(crate) async fn read_from_peer(member: &Member, log: LogId, offset: Offset) -> Option<Chunk> {
     for peer in peers(member) {
         let Ok(mut client) = member.client(peer, Lane::Clients) else { continue };
-        let route = Some(member.links.route_about(log, peer));
+        let route = Some(member.links.route(peer));
         let request = RecordRequest { route, offset: offset.0, log: log.0 };
         let records = match timeout(RPC_TIMEOUT, client.get_record(request)).await {
             Ok(Ok(record)) => vec![Record::from(record.into_inner())],
@@ -66,7 +66,7 @@ pub(crate) async fn scan_from_peer(
     let mut readable_at = None;
     for peer in peers(member) {
         let Ok(mut client) = member.client(peer, Lane::Entries) else { continue };
-        let route = Some(member.links.route_about(log, peer));
+        let route = Some(member.links.route(peer));
         let request = FramesRequest {
             route,
             log: log.0,

@@ -5,7 +5,6 @@
 //! - Requests are never reordered: if a later one was accepted, an earlier one fails instead of being retried.
 
 use std::collections::BTreeMap;
-use std::future::ready;
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +18,7 @@ use super::in_flight::{InFlight, OutcomeFuture};
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;
-use crate::log::{Appended, Durability, LogError};
+use crate::log::{Appended, Durability};
 use crate::service::vitals::RequestWait;
 use crate::service::{AppendSpan, AppendStats, Meter, Receipt, Ticket};
 use crate::telemetry::TraceContext;
@@ -145,10 +144,6 @@ impl Router {
         let result = match leader {
             Some(leader) if leader == self.member.id() => {
                 Some(Box::pin(self.member.sequencer.submit(Arc::clone(request))) as OutcomeFuture)
-            }
-            Some(leader) if !self.member.speaks(leader, request.protocol()) => {
-                Some(Box::pin(ready(Outcome::Rejected(LogError::UpgradeNeeded.into())))
-                    as OutcomeFuture)
             }
             Some(leader) => self.forward(leader, &routed).await,
             None => None,

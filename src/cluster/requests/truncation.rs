@@ -42,7 +42,7 @@ pub(crate) async fn truncate_at(
         return truncate_as_leader(state, member, (log.name.clone(), log.id), offset).await;
     }
     let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
-    let route = Some(member.links.route_about(log.id, leader));
+    let route = Some(member.links.route(leader));
     let request = TruncateRequest { route, offset: offset.0, log: from_log(&log.name, log.id) };
     let response = client.truncate(request).await.map_err(|_| no_leader())?.into_inner();
     response.rejection.map(from_rejection).map_or(Ok(Offset(response.lowest_offset)), Err)

@@ -42,10 +42,10 @@ pub(crate) struct DefinitionChange {
     pub(crate) n_replicas: Option<u16>,
     /// The new value of each setting that changes. `None` removes the text.
     pub(crate) texts: BTreeMap<String, Option<String>>,
-    /// `None` keeps the codec. A request with a codec fails in a cluster that can't store one yet.
+    /// `None` keeps the codec.
     pub(crate) producer_codec: Option<BatchCodec>,
-    /// Whether the request has to fail in a cluster that can't store definitions yet, because it wouldn't do what it
-    /// says. Otherwise only the definition is left out there.
+    /// Whether the request wouldn't do what it says without its definition. A leader of version 0.1.9 then rejects it,
+    /// and otherwise leaves the definition out, as long as it hasn't heard from every member.
     pub(crate) is_required: bool,
 }
 

@@ -1,7 +1,8 @@
 //! The stored features: what a disk or a bucket may have that older releases can't read.
 //!
-//! A new feature is a variant of [`StoredFeature`], and its row in `TABLE`.
+//! A new feature is a variant of [`StoredFeature`], its row in `TABLE`, and its gate in `GATES`.
 
+use std::fmt;
 use std::ops::RangeBounds;
 
 use super::release::Release;
@@ -18,10 +19,6 @@ pub(crate) enum StoredFeature {
     UncompressedBatches,
     /// Uncompressed batches of less than 64 KiB. Their use counts as one of `UncompressedBatches`, too.
     SmallBatches,
-    /// Packs have counts. The catalog shows this by its baselines.
-    Counts,
-    /// The catalog shows this by its groups, so this is the only feature whose use can end.
-    ConsumerProtocol,
     StagedLogs,
     /// Logs that are staged to replace a live topic.
     Replacements,
@@ -33,10 +30,6 @@ pub(crate) enum StoredFeature {
 
 struct Row {
     feature: StoredFeature,
-    /// The first release that can read the feature.
-    since: Release,
-    /// Describes its use. The text names no log, because every caller may see it.
-    obstacle: &'static str,
     /// `None` if other fields of the catalog show the feature.
     flag: Option<Flag>,
     /// `None` unless the feature is put into use by `Change::Use`.
@@ -56,101 +49,59 @@ pub(crate) struct Mark {
     /// The mark's field numbers in the catalog's tail, and in a command of a round.
     pub(in crate::log) tail: u8,
     pub(in crate::log) command: u8,
+}
+
+/// Holds a feature back while a rollback has to stay possible, or while a member of the cluster may be too old for it.
+#[derive(Clone, Copy)]
+pub(crate) struct Gate {
+    pub(super) feature: StoredFeature,
+    /// The first release that can read the feature.
+    pub(crate) since: Release,
+    /// Describes its use. The text names no log, because every caller may see it.
+    pub(super) obstacle: &'static str,
     /// What happens instead, while a node can't read the feature.
     pub(crate) waiting: &'static str,
 }
 
-/// The rows are in the order of the variants, and their flags in the order of their fields.
+/// A feature has a gate for as long as one of [`Release::OLDER`] can't read it.
+pub(super) const GATES: &[Gate] = &[];
+
+/// The rows are in the order of the variants, and their flags in the order of their fields. Flags and marks outlive a
+/// gate: servers act on them, and they make an older program reject a directory instead of misreading it.
 const TABLE: &[Row] = &[
     Row {
         feature: StoredFeature::ExactLogStart,
-        since: Release::V0_1_4,
-        obstacle: "DeleteRecords has set an exact log start offset",
         flag: Some(Flag { catalog: 10, checkpoint: 13 }),
         mark: None,
     },
     Row {
         feature: StoredFeature::ForeignCursors,
-        since: Release::V0_1_4,
-        obstacle: "a cursor was set by a caller who may not use the group of its name",
         flag: Some(Flag { catalog: 11, checkpoint: 14 }),
         mark: None,
     },
     Row {
         feature: StoredFeature::CompressedBatches,
-        since: Release::V0_1_4,
-        obstacle: "compressed batches are stored as their producers have sent them",
         flag: Some(Flag { catalog: 12, checkpoint: 15 }),
-        mark: Some(Mark {
-            tail: 6,
-            command: 16,
-            waiting: "compressed batches are stored record by record",
-        }),
+        mark: Some(Mark { tail: 6, command: 16 }),
     },
     Row {
         feature: StoredFeature::UncompressedBatches,
-        since: Release::V0_1_6,
-        obstacle: "large uncompressed batches are stored as their producers have sent them",
         flag: Some(Flag { catalog: 15, checkpoint: 18 }),
-        mark: Some(Mark {
-            tail: 19,
-            command: 21,
-            waiting: "large uncompressed batches are stored record by record",
-        }),
+        mark: Some(Mark { tail: 19, command: 21 }),
     },
     Row {
         feature: StoredFeature::SmallBatches,
-        since: Release::V0_1_7,
-        obstacle: "uncompressed batches of less than 64 KiB are stored as their producers have sent them",
         flag: Some(Flag { catalog: 16, checkpoint: 19 }),
-        mark: Some(Mark {
-            tail: 20,
-            command: 22,
-            waiting: "uncompressed batches of less than 64 KiB are stored record by record",
-        }),
+        mark: Some(Mark { tail: 20, command: 22 }),
     },
-    Row {
-        feature: StoredFeature::Counts,
-        since: Release::V0_1_5,
-        obstacle: "the catalog and new packs store what records count towards size limits",
-        flag: None,
-        mark: None,
-    },
-    Row {
-        feature: StoredFeature::ConsumerProtocol,
-        since: Release::V0_1_5,
-        obstacle: "a group has members with group.protocol=consumer, which have to stop first",
-        flag: None,
-        mark: None,
-    },
-    Row {
-        feature: StoredFeature::StagedLogs,
-        since: Release::V0_1_5,
-        obstacle: "`topics restore` has been used",
-        flag: None,
-        mark: None,
-    },
-    Row {
-        feature: StoredFeature::Replacements,
-        since: Release::V0_1_7,
-        obstacle: "`topics restore --replace` has been used",
-        flag: None,
-        mark: None,
-    },
+    Row { feature: StoredFeature::StagedLogs, flag: None, mark: None },
+    Row { feature: StoredFeature::Replacements, flag: None, mark: None },
     Row {
         feature: StoredFeature::SwapEnds,
-        since: Release::V0_1_8,
-        obstacle: "`topics restore --replace` has stored where the new partitions ended",
         flag: Some(Flag { catalog: 17, checkpoint: 20 }),
         mark: None,
     },
-    Row {
-        feature: StoredFeature::Access,
-        since: Release::V0_1_8,
-        obstacle: "ACL rules or users have been stored with --stored-access",
-        flag: None,
-        mark: None,
-    },
+    Row { feature: StoredFeature::Access, flag: None, mark: None },
 ];
 
 impl StoredFeature {
@@ -173,13 +124,9 @@ impl StoredFeature {
         row
     }
 
-    /// The first release that can read the feature.
-    pub(crate) fn since(self) -> Release {
-        self.row().since
-    }
-
-    pub(super) fn obstacle(self) -> &'static str {
-        self.row().obstacle
+    /// `None` if the feature may always be stored.
+    pub(crate) fn gate(self) -> Option<Gate> {
+        GATES.iter().copied().find(|gate| gate.feature == self)
     }
 
     pub(crate) fn mark(self) -> Mark {
@@ -204,8 +151,14 @@ impl StoredFeature {
 
 /// The features that have ever been in use. None is removed, because a WAL, a tail or a bucket may still have what is
 /// gone from the catalog.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::log) struct FeatureSet(u32);
+
+impl fmt::Debug for FeatureSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(StoredFeature::all().filter(|it| self.contains(*it))).finish()
+    }
+}
 
 impl FeatureSet {
     pub(super) const fn contains(self, feature: StoredFeature) -> bool {

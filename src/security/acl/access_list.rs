@@ -27,8 +27,6 @@ pub struct AccessListConfig {
 /// What other flags of the server forbid in the files of an ACL.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct AclLimits {
-    /// Whether version 0.1.7, which has no action `describe`, has to accept the policy.
-    pub(crate) forbids_describe: bool,
     /// Whether stored rules add to the policy. They would override its deny rules.
     pub(crate) forbids_deny: bool,
 }
@@ -140,15 +138,6 @@ impl FileSource for AclFiles {
             return Err(AccessListError::Model { path, reason: reason.into() });
         }
         let policy = Policy::parse(&text.policy, &self.config.policy_file, &model)?;
-        if self.limits.forbids_describe
-            && !model.may_interpret(PolicyAction::Describe.as_str())
-            && let Some(index) = policy.rules_with_describe(&model).first()
-        {
-            let (_, rule) = &policy.rules[*index];
-            let reason = "older versions reject the action `describe`: remove this rule, or --compatible-with";
-            let path = rule.file.clone();
-            return Err(AccessListError::Policy { path, line: rule.line, reason: reason.into() });
-        }
         warn_of_useless_rules(&policy, &model);
         warn_of_inner_stars(&policy, &model);
         Rules::new(model, self.config.model_file.as_deref(), policy)
@@ -257,23 +246,12 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_may_be_rolled_back_rejects_describe() {
-        let (dir, list) = open("p, root, *, produce\np, monitor, *, describe\n", None);
-        assert!(list.expect("a list").allows("monitor", "log", PolicyAction::Describe));
-        let config =
-            AccessListConfig { policy_file: dir.path().join("policy.csv"), model_file: None };
-        let limits = AclLimits { forbids_describe: true, ..AclLimits::default() };
-        let said = AccessList::open_within(config, limits).expect_err("rejected").to_string();
-        assert!(said.contains("policy.csv:2: ") && said.contains("--compatible-with"), "{said}");
-    }
-
-    #[test]
     fn stored_rules_rule_out_a_model_with_deny_rules_also_at_a_reload() {
         let (dir, _) = open("", Some(DEFAULT_MODEL));
         let model_file = dir.path().join("model.conf");
         let policy_file = dir.path().join("policy.csv");
         let config = AccessListConfig { policy_file, model_file: Some(model_file.clone()) };
-        let limits = AclLimits { forbids_deny: true, ..AclLimits::default() };
+        let limits = AclLimits { forbids_deny: true };
         let list = AccessList::open_within(config.clone(), limits).expect("a list");
 
         let allow = "some(where (p.eft == allow))";

@@ -91,7 +91,7 @@ impl Model {
 
     /// Whether the matcher itself may give this action a meaning. Always true if it does more than compare actions,
     /// since that can't be predicted.
-    pub(super) fn may_interpret(&self, action: &str) -> bool {
+    fn may_interpret(&self, action: &str) -> bool {
         let compares = ["r_act==p_act", "p_act==r_act"].iter().any(|it| self.matcher.contains(it));
         !compares || self.matcher.contains(&format!("\"{action}\""))
     }

@@ -173,16 +173,8 @@ impl Broker {
         own.min(set.backend.watch_state().current().older_protocol.unwrap_or(u32::MAX))
     }
 
-    /// Whether all nodes of the cluster have transactions.
-    pub(super) fn offers_transactions(&self) -> bool {
-        ApiKey::EndTxn.versions_in(self.offered_protocol()).is_some()
-    }
-
     /// The term in which this server coordinates transactions, if it does.
     pub(super) fn coordinating_term(&self) -> Option<u64> {
-        if !self.offers_transactions() {
-            return None;
-        }
         self.logs.set().ok()?.backend.leading_term()
     }
 
@@ -210,16 +202,10 @@ impl Broker {
         }
     }
 
-    /// Whether another node of the cluster runs a version before 0.1.3, which was the first with transactions.
-    pub(super) fn has_older_nodes(&self) -> bool {
-        !self.offers_transactions()
-    }
-
     /// How far ahead a timestamp may be in a topic without a limit of its own. As in Kafka 3.9, there is none by
-    /// default. But an older node has one, and a change of the leader must not change what is accepted.
+    /// default.
     pub(super) fn max_timestamp_ahead(&self) -> Duration {
-        let of_older_nodes = || self.has_older_nodes().then_some(self.config.max_timestamp_ahead);
-        self.topics.max_timestamp_ahead.or_else(of_older_nodes).unwrap_or(Duration::MAX)
+        self.topics.max_timestamp_ahead.unwrap_or(Duration::MAX)
     }
 
     /// Runs the group coordinator, and stores the codecs of producers. This future has to be polled for as long as the

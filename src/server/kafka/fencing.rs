@@ -11,7 +11,7 @@
 //! Java's client that the leader spares.
 
 use super::call::Call;
-use crate::log::{LogError, LogName, ProducerEpoch, Release, TransactionError, TransactionState};
+use crate::log::{LogError, LogName, ProducerEpoch, TransactionError, TransactionState};
 use crate::service::{IdLock, LogHandle, ServiceError};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{self as code, Failure};
@@ -42,15 +42,12 @@ pub(super) async fn lock(
     sender: Sender,
     to_failure: fn(ServiceError) -> Failure,
 ) -> Result<IdLock, Failure> {
-    if !call.broker.offers_transactions() {
-        return Err(to_failure(LogError::UpgradeNeeded.into()));
-    }
     let mut lock = call.set.lock_transaction(id).await.map_err(to_failure)?;
     // This check comes first, so that a zombie can't make its connection the newest, and close its successor's.
-    if check_epoch(call, &lock, id, sender).is_err() {
+    if check_epoch(&lock, id, sender).is_err() {
         // A rejection is final, so a read barrier has to confirm that this catalog isn't a deposed leader's.
         call.catalog().await.map_err(to_failure)?;
-        check_epoch(call, &lock, id, sender).map_err(|error| to_failure(error.into()))?;
+        check_epoch(&lock, id, sender).map_err(|error| to_failure(error.into()))?;
     }
     if call.connection.term != Some(lock.term()) {
         return Err(code::NETWORK_EXCEPTION.unlogged());
@@ -63,13 +60,11 @@ pub(super) async fn lock(
     Ok(lock)
 }
 
-fn check_epoch(call: &Call<'_>, lock: &IdLock, id: &str, sender: Sender) -> Result<(), LogError> {
+fn check_epoch(lock: &IdLock, id: &str, sender: Sender) -> Result<(), LogError> {
     let catalog = lock.catalog();
-    // An older release wouldn't recognize the retried batches of a producer that has resumed.
-    let may_resume = || call.set.backend.table().may_write_formats_of(Release::V0_1_5);
     match (sender, catalog.transaction(id)) {
         (Sender::MaybeTimedOut(producer) | Sender::Starting(Some(producer)), Some(state))
-            if state.has_timed_out(producer) && may_resume() =>
+            if state.has_timed_out(producer) =>
         {
             Ok(())
         }

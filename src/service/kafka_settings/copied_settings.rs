@@ -67,7 +67,6 @@ impl TopicSettings {
             quorum: usize::MAX,
             max_timestamp_ahead: Duration::MAX,
             max_record_bytes: MAX_RECORD_BYTES_LIMIT,
-            has_older_nodes: false,
             evicts: false,
             is_standalone: false,
         }

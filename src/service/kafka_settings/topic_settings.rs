@@ -48,7 +48,6 @@ pub(crate) struct TopicSettings {
     pub(crate) quorum: usize,
     pub(crate) max_timestamp_ahead: Duration,
     pub(crate) max_record_bytes: u64,
-    pub(crate) has_older_nodes: bool,
     pub(crate) evicts: bool,
     pub(crate) is_standalone: bool,
 }
@@ -139,13 +138,11 @@ impl TopicSettings {
             self.objection(rule, value).map_or(Ok(()), Err)?;
             accepted.definition.is_required |= self.needs_text(rule, value);
         }
-        let is_too_long = value.as_ref().is_some_and(|value| value.len() > MAX_TEXT_BYTES);
-        // An older node accepts any length, and keeps no text.
-        if is_too_long && !self.has_older_nodes {
+        if value.as_ref().is_some_and(|value| value.len() > MAX_TEXT_BYTES) {
             return Err(format!("a value may have at most {MAX_TEXT_BYTES} bytes"));
         }
 
-        accepted.definition.texts.insert(name.to_owned(), value.filter(|_| !is_too_long));
+        accepted.definition.texts.insert(name.to_owned(), value);
         Ok(())
     }
 

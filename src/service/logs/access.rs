@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::backend::Backend;
 use super::service::Logs;
+use crate::log::Catalog;
 use crate::log::access::{AccessChange, AccessOutcome};
-use crate::log::{Catalog, StoredFeature};
 use crate::security::AccessTrust;
 use crate::service::ServiceError;
 use crate::service::audit::Actor;
@@ -24,10 +24,6 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The pause after a failed renewal. Most failures come only after a long wait for a leader.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-
-/// Why the first change is rejected while a rollback has to stay possible.
-pub(crate) const ACCESS_NEEDS_UPGRADE: &str = "the first stored rule or user rules out a rollback to 0.1.7, so every \
-    node has to run 0.1.8 or later, without --compatible-with 0.1.7 or older";
 
 impl Logs {
     /// Commits a change, logs what it has changed, and waits until this server has applied it. Returns an outcome for
@@ -46,9 +42,6 @@ impl Logs {
         let expected = catalog.access().evaluate(&change);
         if expected.edits.is_empty() && self.backend.is_catalog_durable() {
             return Ok(expected.outcomes);
-        }
-        if !catalog.uses(StoredFeature::Access) && !self.backend.may_store(StoredFeature::Access) {
-            return Ok(change.rejected(ACCESS_NEEDS_UPGRADE));
         }
 
         let commit = self.backend.commit_access(change.clone());

@@ -42,7 +42,7 @@ pub(crate) trait Backend: Send + Sync {
 
     /// Whether a feature may be stored; see [`LogTable::may_write_formats_of`].
     fn may_store(&self, feature: StoredFeature) -> bool {
-        self.table().may_write_formats_of(feature.since())
+        feature.gate().is_none_or(|gate| self.table().may_write_formats_of(gate.since))
     }
 
     /// The retention of logs without settings of their own.

@@ -6,10 +6,7 @@ use std::time::Duration;
 use super::backend::LogTable;
 use super::service::Logs;
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
-use crate::log::{
-    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings, Release,
-    StoredFeature,
-};
+use crate::log::{Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings};
 use crate::service::vitals::Producers;
 use crate::service::{Retention, ServiceError};
 use crate::text::time::{display_time, exact_duration, now_us};
@@ -26,24 +23,16 @@ impl Logs {
         own_producers: &Producers,
     ) -> Result<extended::CheckRestoreResponse, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
-        if !self.backend.may_store(RestoredLog::feature(&logs)) {
-            return Err(LogError::UpgradeNeeded.into());
-        }
-
-        let guards_clients = self.backend.may_store(StoredFeature::SwapEnds);
         let replaced =
             logs.iter().filter(|log| log.entry.is_replacement).map(|log| &log.entry.name);
         let replaced =
             Vec::from_iter(replaced.filter(|name| name.partition_number() == 0).cloned());
         let mut listed = peers::ProducersResponse::default();
-        if guards_clients && !replaced.is_empty() {
+        if !replaced.is_empty() {
             let at_leader = self.backend.producers_at_leader(&replaced).await?;
             listed = at_leader
                 .unwrap_or_else(|| own_producers.of(&replaced, self.backend.leading_term()));
         }
-        let feature =
-            if guards_clients { StoredFeature::SwapEnds } else { StoredFeature::Replacements };
-        let ended = if replaced.is_empty() { None } else { catalog.rollback_ended_by(feature) };
         // A node gets a deleted file back from its peers.
         let is_standalone = !self.backend.is_replicated();
 
@@ -56,10 +45,10 @@ impl Logs {
             max_record_bytes: limits.max_record_bytes,
             compresses: self.backend.table().does_any_member_compress(),
             time_us: now_us(),
-            guards_clients,
+            // Without this, `topics restore` of version 0.1.9 skips its check for running producers.
+            guards_clients: true,
             producers: listed.producers,
             producers_id: listed.id,
-            ends_rollback_to: ended.map_or("", Release::name).to_owned(),
             disks: self.backend.restore_disks().await?,
             ..extended::CheckRestoreResponse::default()
         };

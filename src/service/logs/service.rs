@@ -9,8 +9,7 @@ use super::handle::LogHandle;
 use super::retention::size_limit_status;
 use crate::log::{
     Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
-    LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange, StoredFeature,
-    describe_hole,
+    LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange, describe_hole,
 };
 use crate::service::{NO_LEADER, ServiceError};
 
@@ -191,11 +190,7 @@ impl Logs {
         let logs = Vec::from_iter(updates.iter().map(|(name, id, _)| (name, *id)));
         let catalog = self.catalog_for(logs.into_iter()).await?;
         let mut bound = Vec::with_capacity(updates.len());
-        for (name, id, mut update) in updates {
-            if update.is_foreign && !catalog.uses(StoredFeature::ForeignCursors) {
-                // The first foreign cursor rules out a rollback.
-                update.is_foreign = self.backend.may_store(StoredFeature::ForeignCursors);
-            }
+        for (name, id, update) in updates {
             let id = find(&catalog, &name, id)?.id;
             bound.push((name, id, update));
         }

@@ -126,6 +126,4 @@ pub(crate) struct BrokerInfo {
     pub(crate) is_voter: bool,
     /// Whether it has responded lately.
     pub(crate) is_available: bool,
-    /// The peer protocol that it has last reported to this node, or 0 if it never has.
-    pub(crate) protocol: u32,
 }

@@ -72,72 +72,57 @@ impl ApiKey {
 /// Stands in for the first flexible version of an API that has no flexible versions.
 const NEVER: i16 = 1000;
 
-// Each line has the API's key, its first flexible version, and its versions for each cluster protocol. proglog 0.1.1
-// has protocol 2, 0.1.2 has protocol 3, and 0.1.3 has protocol 6. A version is offered only once all nodes serve it, so
-// a new version needs a new protocol and a new item in its list. The highest versions are those of Kafka 3.9, except
-// that Fetch stops before the version in which topic ids replace names, and AddPartitionsToTxn before those that only
-// brokers send.
+// Each line has the API's key, its first flexible version, and its versions for each cluster protocol. A version
+// is offered only once all nodes serve it, so a new version needs a new protocol and a new item in its list. The
+// highest versions are those of Kafka 3.9, except that Fetch stops before the version in which topic ids replace names,
+// and AddPartitionsToTxn before those that only brokers send.
 apis! {
     // Versions 0 to 2 can only carry records in the old formats, which are rejected. They are offered all the same,
     // because librdkafka otherwise turns compression off without saying so.
-    Produce = 0, 9, [2: 0..=8, 3: 0..=11];
-    Fetch = 1, 12, [2: 4..=11, 3: 4..=12];
-    ListOffsets = 2, 6, [2: 1..=5, 3: 1..=9];
-    Metadata = 3, 9, [2: 0..=8, 3: 0..=12];
-    OffsetCommit = 8, 8, [2: 1..=7, 3: 1..=9];
-    OffsetFetch = 9, 6, [2: 1..=5, 3: 1..=9];
-    FindCoordinator = 10, 3, [2: 0..=2, 3: 0..=6];
-    JoinGroup = 11, 6, [2: 0..=5, 3: 0..=9];
-    Heartbeat = 12, 4, [2: 0..=3, 3: 0..=4];
-    LeaveGroup = 13, 4, [2: 0..=3, 3: 0..=5];
-    SyncGroup = 14, 4, [2: 0..=3, 3: 0..=5];
-    DescribeGroups = 15, 5, [2: 0..=4, 3: 0..=5];
-    ListGroups = 16, 3, [2: 0..=2, 3: 0..=5];
-    SaslHandshake = 17, NEVER, [2: 0..=1];
-    ApiVersions = 18, 3, [2: 0..=3, 3: 0..=4];
-    CreateTopics = 19, 5, [2: 2..=4, 3: 1..=7];
-    DeleteTopics = 20, 4, [2: 1..=3, 3: 1..=6];
-    DeleteRecords = 21, 2, [2: 0..=1, 3: 0..=2];
-    InitProducerId = 22, 2, [2: 0..=1, 3: 0..=5];
-    AddPartitionsToTxn = 24, 3, [6: 0..=3];
-    AddOffsetsToTxn = 25, 3, [6: 0..=4];
-    EndTxn = 26, 3, [6: 0..=4];
-    TxnOffsetCommit = 28, 3, [6: 0..=4];
-    DescribeAcls = 29, 2, [4: 0..=3];
-    CreateAcls = 30, 2, [4: 0..=3];
-    DeleteAcls = 31, 2, [4: 0..=3];
-    DescribeConfigs = 32, 4, [2: 0..=2, 3: 0..=4];
-    AlterConfigs = 33, 2, [3: 0..=2];
-    DescribeLogDirs = 35, 2, [3: 0..=4];
-    SaslAuthenticate = 36, 2, [2: 0..=1, 3: 0..=2];
-    CreatePartitions = 37, 2, [2: 0..=1, 3: 0..=3];
-    DeleteGroups = 42, 2, [2: 0..=1, 3: 0..=2];
-    IncrementalAlterConfigs = 44, 1, [3: 0..=1];
-    AlterPartitionReassignments = 45, 0, [4: 0..=0];
-    ListPartitionReassignments = 46, 0, [4: 0..=0];
-    OffsetDelete = 47, NEVER, [3: 0..=0];
+    Produce = 0, 9, [12: 0..=11];
+    Fetch = 1, 12, [12: 4..=12];
+    ListOffsets = 2, 6, [12: 1..=9];
+    Metadata = 3, 9, [12: 0..=12];
+    OffsetCommit = 8, 8, [12: 1..=9];
+    OffsetFetch = 9, 6, [12: 1..=9];
+    FindCoordinator = 10, 3, [12: 0..=6];
+    JoinGroup = 11, 6, [12: 0..=9];
+    Heartbeat = 12, 4, [12: 0..=4];
+    LeaveGroup = 13, 4, [12: 0..=5];
+    SyncGroup = 14, 4, [12: 0..=5];
+    DescribeGroups = 15, 5, [12: 0..=5];
+    ListGroups = 16, 3, [12: 0..=5];
+    SaslHandshake = 17, NEVER, [12: 0..=1];
+    ApiVersions = 18, 3, [12: 0..=4];
+    CreateTopics = 19, 5, [12: 1..=7];
+    DeleteTopics = 20, 4, [12: 1..=6];
+    DeleteRecords = 21, 2, [12: 0..=2];
+    InitProducerId = 22, 2, [12: 0..=5];
+    AddPartitionsToTxn = 24, 3, [12: 0..=3];
+    AddOffsetsToTxn = 25, 3, [12: 0..=4];
+    EndTxn = 26, 3, [12: 0..=4];
+    TxnOffsetCommit = 28, 3, [12: 0..=4];
+    DescribeAcls = 29, 2, [12: 0..=3];
+    CreateAcls = 30, 2, [12: 0..=3];
+    DeleteAcls = 31, 2, [12: 0..=3];
+    DescribeConfigs = 32, 4, [12: 0..=4];
+    AlterConfigs = 33, 2, [12: 0..=2];
+    DescribeLogDirs = 35, 2, [12: 0..=4];
+    SaslAuthenticate = 36, 2, [12: 0..=2];
+    CreatePartitions = 37, 2, [12: 0..=3];
+    DeleteGroups = 42, 2, [12: 0..=2];
+    IncrementalAlterConfigs = 44, 1, [12: 0..=1];
+    AlterPartitionReassignments = 45, 0, [12: 0..=0];
+    ListPartitionReassignments = 46, 0, [12: 0..=0];
+    OffsetDelete = 47, NEVER, [12: 0..=0];
     DescribeClientQuotas = 48, 1, [12: 0..=1];
     DescribeUserScramCredentials = 50, 0, [12: 0..=0];
     AlterUserScramCredentials = 51, 0, [12: 0..=0];
-    DescribeCluster = 60, 0, [3: 0..=1];
-    DescribeProducers = 61, 0, [6: 0..=0];
-    DescribeTransactions = 65, 0, [6: 0..=0];
-    ListTransactions = 66, 0, [6: 0..=1];
+    DescribeCluster = 60, 0, [12: 0..=1];
+    DescribeProducers = 61, 0, [12: 0..=0];
+    DescribeTransactions = 65, 0, [12: 0..=0];
+    ListTransactions = 66, 0, [12: 0..=1];
     // Version 1 of these two is from Kafka 4.0.
-    ConsumerGroupHeartbeat = 68, 0, [9: 0..=1];
-    ConsumerGroupDescribe = 69, 0, [9: 0..=1];
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The expected numbers of APIs and of versions were counted in the releases themselves.
-    #[test]
-    fn the_versions_of_a_released_protocol_never_change() {
-        for (protocol, released) in [(2, (23, 97)), (3, (28, 164))] {
-            let apis = || ApiKey::ALL.iter().filter_map(|api| api.versions_in(protocol));
-            assert_eq!((apis().count(), apis().flatten().count()), released, "protocol {protocol}");
-        }
-    }
+    ConsumerGroupHeartbeat = 68, 0, [12: 0..=1];
+    ConsumerGroupDescribe = 69, 0, [12: 0..=1];
 }

@@ -314,25 +314,6 @@ fn a_change_is_durable_audited_and_counted_and_its_repetition_writes_nothing() {
 }
 
 #[test]
-fn only_the_first_change_is_rejected_for_the_sake_of_a_rollback() {
-    const COMPATIBLE: &str = "--compatible-with=0.1.7";
-    let mut server = standalone(&[COMPATIBLE]);
-    let (error, message) = create(&root(&server, 0), vec![rule("a")]).remove(0);
-    assert!(error == code::POLICY_VIOLATION && message.contains("--compatible-with"), "{message}");
-    let obstacle = "ACL rules or users have been stored";
-    assert!(!command(&server, "info").expect("printed").contains(obstacle));
-
-    server.servers.flags[0].retain(|flag| flag != COMPATIBLE);
-    restart(&mut server, 0, Signal::TERM);
-    store(&root(&server, 0), &["a"]);
-
-    server.servers.flags[0].push(COMPATIBLE.to_owned());
-    restart(&mut server, 0, Signal::TERM);
-    assert_eq!(delete(&root(&server, 0), vec![filter(None, ANY)]), [(0, vec!["a".to_owned()])]);
-    assert!(command(&server, "info").expect("printed").contains(obstacle));
-}
-
-#[test]
 fn the_server_names_a_hidden_user_and_an_open_directory() {
     let files = tempfile::tempdir().expect("a directory");
     let password = write_private(&files, "password", "a password");

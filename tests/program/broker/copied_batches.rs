@@ -8,7 +8,7 @@ use super::batches::{Codec, lz4, zstd};
 use super::fetcher::{Fetcher, TOPIC, batch_of, create_topic};
 use super::replicated_transactions::{STEADY, purge_wal};
 use super::stored_batches::{batches, lead, run_in};
-use super::support::{Broker, block_on, until};
+use super::support::{Broker, block_on, until, uses_feature};
 use crate::kafka::{Batch, Connection};
 use crate::servers::Servers;
 
@@ -59,14 +59,12 @@ fn a_restored_backup_serves_the_producers_bytes_and_recognizes_a_retry() {
     let said = run_in(&broker.0.log_dir(0), &backup);
     assert!(said.contains("200 records copied"), "{said}");
 
-    // This flag makes `info` name the catalog's mark.
-    let restored = Servers::stopped_standalone(&["--compatible-with=0.1.3"]);
+    let restored = Servers::stopped_standalone(&[]);
     run_in(&restored.log_dir(0), &format!("restore {}", scratch.path().display()));
     assert_eq!(records_in(&restored.log_dir(0)), records_in(&broker.0.log_dir(0)));
     let restored = block_on(restored.start_first(1));
     assert_served_whole(&restored.kafka[0], &sent);
-    let info = block_on(restored.run(0, "info")).expect("a status");
-    assert!(info.contains("compressed batches are stored"), "the copy lacks the MARK: {info}");
+    assert!(uses_feature(&restored.log_dir(0), "CompressedBatches"), "the copy lacks the MARK");
 }
 
 #[test]

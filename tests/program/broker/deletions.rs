@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::broker::backups::{back_up, restore, run, run_in};
 use crate::broker::replicated_transactions::{STEADY, others, purge_wal, read, topic_dir};
 use crate::broker::restarts::start_cluster;
-use crate::broker::support::{Broker, GROUP, TOPIC, block_on, until};
+use crate::broker::support::{Broker, GROUP, TOPIC, block_on, until, uses_feature};
 use crate::cli::support::RunOutput;
 use crate::kafka::{Batch, Commit, Connection, EARLIEST, Member, Record, Transactional, code};
 use crate::servers::Servers;
@@ -175,26 +175,15 @@ fn a_log_that_has_lost_its_end_hides_no_new_record() {
 }
 
 #[test]
-#[ignore = "slow; .ci/run runs it"]
-fn only_an_exact_start_ends_a_rollback_and_that_outlasts_its_topic() {
-    let is_possible = |broker: &mut Broker| {
-        broker.0.flags[0].retain(|flag| !flag.starts_with("--compatible-with"));
-        broker.0.flags[0].push("--compatible-with=0.1.3".to_owned());
-        broker.kill_and_restart();
-        !block_on(broker.0.run(0, "info")).expect("a status").contains("DeleteRecords")
-    };
-    let (mut compatible, mut kafka) = filled(&["--compatible-with=0.1.3"]);
-    assert_eq!([5, 10].map(|before| kafka.delete_records(TOPIC, before)), [Ok(0), Ok(10)]);
-    assert!(is_possible(&mut compatible) && !topic_dir(&compatible.0, 0).join("outcomes").exists());
-
+fn only_an_exact_start_is_noted_in_the_catalog_and_that_outlasts_its_topic() {
     let (mut broker, mut kafka) = filled(&[]);
     assert_eq!(kafka.delete_records(TOPIC, 0), Ok(0));
-    assert!(is_possible(&mut broker));
+    assert!(!uses_feature(&broker.0.log_dir(0), "ExactLogStart"));
 
-    let (mut broker, mut kafka) = filled(&["--compatible-with=0.1.4"]);
     assert_eq!(kafka.delete_records(TOPIC, 5), Ok(5));
     kafka.delete_topic(TOPIC).expect("deleted");
-    assert!(!is_possible(&mut broker));
+    broker.kill_and_restart();
+    assert!(uses_feature(&broker.0.log_dir(0), "ExactLogStart"));
 }
 
 #[test]

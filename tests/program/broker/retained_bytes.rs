@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -11,9 +12,7 @@ use super::fetcher::{TOPIC, batch_of};
 use super::stored_batches::{files_in, run_in};
 use super::support::{Broker, block_on, until_long_pass, until_tick};
 use crate::kafka::{Batch, Connection, EARLIEST, Record};
-use crate::servers::Servers;
-
-const FLAG: &str = "--compatible-with=0.1.4";
+use crate::servers::{Servers, program};
 
 /// The size of each batch as it is sent.
 const BATCH_BYTES: usize = 100_000;
@@ -91,6 +90,37 @@ fn counted_and_waiting(servers: &Servers, number: usize) -> [u64; 2] {
         .map(|field| limit[field].as_u64().expect(field) / BATCH_BYTES as u64)
 }
 
+/// Starts a server with a compressed topic that has a limit of 1 MiB, and one record from before any baselines. With
+/// `is_packed`, the directory is of version 0.1.4, and the record is in a pack without counts.
+fn start_upgraded(is_packed: bool) -> Broker {
+    let servers = Servers::stopped_standalone(&[]);
+    let dir = servers.log_dir(0);
+    if is_packed {
+        let released = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/0.1.4/standalone");
+        assert!(
+            Command::new("cp")
+                .args(["-R", released])
+                .arg(&dir)
+                .status()
+                .expect("cp runs")
+                .success()
+        );
+    }
+    run_in(&dir, &format!("topics create {TOPIC} --compress --retain-bytes 1MiB"));
+    let mut append = assert_cmd::Command::new(program());
+    append
+        .arg("--dir")
+        .arg(&dir)
+        .args(["append", "--topic", TOPIC])
+        .write_stdin("old")
+        .assert()
+        .success();
+    if is_packed {
+        run_in(&dir, &format!("pack --log {TOPIC}"));
+    }
+    Broker(block_on(servers.start_first(1)))
+}
+
 fn stored_bytes(dir: &Path) -> usize {
     files_in(dir).iter().map(|path| path.metadata().expect("a file").len() as usize).sum()
 }
@@ -98,45 +128,34 @@ fn stored_bytes(dir: &Path) -> usize {
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_restored_copy_stays_compressed_and_keeps_what_its_source_kept() {
-    for flags in [&[][..], &[FLAG]] {
-        let mut broker = start(flags, "--compact --retain-bytes 500000 --segment-bytes 1KiB");
-        start_after_retention(&broker);
-        produce(&broker, 4, 10);
-        // The backup compacts its copy, and so rewrites all records.
-        run(&broker, &format!("topics set {TOPIC} --compress=false"));
-        let backup = tempfile::tempdir().expect("a directory");
-        run(&broker, &format!("backup --prune {}", backup.path().display()));
-        assert!(broker.0.end(0, Signal::TERM));
-        let dir = broker.0.log_dir(0);
-        fs::remove_dir_all(&dir).expect("removed");
-        run_in(&dir, &format!("restore {}", backup.path().display()));
-        assert!(stored_bytes(&dir) < 1_000_000, "the copy was EXPANDED");
+    let mut broker = start(&[], "--compact --retain-bytes 500000 --segment-bytes 1KiB");
+    start_after_retention(&broker);
+    produce(&broker, 4, 10);
+    // The backup compacts its copy, and so rewrites all records.
+    run(&broker, &format!("topics set {TOPIC} --compress=false"));
+    let backup = tempfile::tempdir().expect("a directory");
+    run(&broker, &format!("backup --prune {}", backup.path().display()));
+    assert!(broker.0.end(0, Signal::TERM));
+    let dir = broker.0.log_dir(0);
+    fs::remove_dir_all(&dir).expect("removed");
+    run_in(&dir, &format!("restore {}", backup.path().display()));
+    assert!(stored_bytes(&dir) < 1_000_000, "the copy was EXPANDED");
 
-        broker.0.start_one(0);
-        block_on(broker.0.wait_for_status(0, "/readyz", 200));
-        assert_eq!(start_after_retention(&broker), 0, "the copy has LOST records");
-        assert_eq!(run(&broker, "info").contains("to 0.1.4 is possible"), flags == [FLAG]);
-        run(&broker, &format!("topics set {TOPIC} --compact=false"));
-        // Records that arrive before retention has seen the change would count nothing.
-        start_after_retention(&broker);
-        produce(&broker, 3, 1);
-        until_tick("new records displace old ones", || (start_of(&broker) > 0).then_some(()));
-        assert!(start_after_retention(&broker) <= 3 * 10);
-    }
+    broker.0.start_one(0);
+    block_on(broker.0.wait_for_status(0, "/readyz", 200));
+    assert_eq!(start_after_retention(&broker), 0, "the copy has LOST records");
+    run(&broker, &format!("topics set {TOPIC} --compact=false"));
+    // Records that arrive before retention has seen the change would count nothing.
+    start_after_retention(&broker);
+    produce(&broker, 3, 1);
+    until_tick("new records displace old ones", || (start_of(&broker) > 0).then_some(()));
+    assert!(start_after_retention(&broker) <= 3 * 10);
 }
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_limit_from_before_the_upgrade_keeps_a_segment_until_it_is_lowered() {
-    let mut broker = start(&[FLAG], "--retain-bytes 1MiB");
-    produce(&broker, 2, 2);
-    // The server stores the codec after it has acknowledged the batch. Until then the topic is a plain one, whose limit
-    // older versions apply as given, too.
-    until_tick("the topic is compressed", || {
-        run(&broker, &format!("topics describe {TOPIC}")).contains("use zstd").then_some(())
-    });
-    broker.0.flags[0].retain(|flag| flag != FLAG);
-    broker.kill_and_restart();
+    let mut broker = start_upgraded(true);
     produce(&broker, 50, 2);
     until_tick("a warning", || broker.0.said(0).contains("lower that limit").then_some(()));
     for limit in ["1MiB", "2MiB"] {
@@ -178,10 +197,7 @@ fn frequent_backups_of_stored_batches_take_few_files_and_little_more_space() {
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_limit_on_records_that_no_older_version_has_packed_applies_as_given() {
-    let mut broker = start(&[FLAG], "--compress --retain-bytes 1MiB");
-    produce_plain(&mut broker.connect(), 1);
-    broker.0.flags[0].retain(|flag| flag != FLAG);
-    broker.kill_and_restart();
+    let broker = start_upgraded(false);
     produce(&broker, 40, 2);
     until_tick("the limit applies", || (start_of(&broker) >= 2 * 10).then_some(()));
     assert_eq!(size_limit(&broker)["old"], false);
@@ -206,7 +222,6 @@ fn records_that_waited_for_compaction_do_not_count_once_it_is_put_off() {
         produce_plain(&mut broker.connect(), 9);
         assert_eq!(start_after_retention(&broker), 0, "{change}: LOST");
         assert_eq!(counted_and_waiting(&broker.0, 0), [9, 9], "{change}");
-        assert!(run(&broker, "info").contains("to 0.1.8 is possible"));
         produce_plain(&mut broker.connect(), 2);
         until_tick("later records displace them", || (start_of(&broker) >= 9).then_some(()));
     }
@@ -265,41 +280,6 @@ fn a_limit_counts_all_records_of_a_log_whose_compression_has_ended_before() {
         run(&broker, &format!("topics set {TOPIC} {change}"));
     }
     assert_eq!(counted_and_waiting(&broker.0, 0), [9, 0]);
-}
-
-#[test]
-#[ignore = "slow; .ci/run runs it"]
-fn a_follower_compresses_the_records_that_waited_while_the_catalog_can_not_note_them() {
-    let broker = Broker(block_on(Servers::stopped_with_kafka(3, &[FLAG]).start_first(3)));
-    let lead = |broker: &Broker, name: &str| {
-        until_tick(name, || block_on(broker.0.run(0, &format!("cluster lead {name}"))).ok());
-    };
-    lead(&broker, "a");
-    run(&broker, &format!("topics create {TOPIC} --compress --retain-bytes 1MiB"));
-    check_end_of_compression(broker, |broker| {
-        lead(broker, "b");
-        run(broker, &format!("topics set {TOPIC} --compress=false"));
-        until_tick("the follower has compressed", || {
-            (counted_and_waiting(&broker.0, 0) == [0, 0]).then_some(())
-        });
-        lead(broker, "a");
-        // A new leader's first check takes a baseline, under which the records so far count less.
-        assert_eq!(start_after_retention(broker), 0, "LOST");
-    });
-}
-
-#[test]
-#[ignore = "slow; .ci/run runs it"]
-fn records_go_on_waiting_for_compaction_while_the_catalog_can_not_note_it() {
-    let broker = start(&[FLAG], "--compact --segment-bytes 64KiB --retain-bytes 1MiB");
-    produce_plain(&mut broker.connect(), 9);
-    start_after_retention(&broker);
-    run(&broker, &format!("topics set {TOPIC} --compact=false"));
-    start_after_retention(&broker);
-    produce_plain(&mut broker.connect(), 9);
-    assert_eq!(start_after_retention(&broker), 0, "LOST");
-    assert_eq!(counted_and_waiting(&broker.0, 0), [9, 9]);
-    assert!(run(&broker, "info").contains("to 0.1.4 is possible"));
 }
 
 #[test]

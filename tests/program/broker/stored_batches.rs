@@ -1,15 +1,12 @@
-//! Batches that are stored as their producers have compressed them: every interface, copies, retries and a rollback.
+//! Batches that are stored as their producers have compressed them: every interface, copies and retries.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use rustix::process::Signal;
-use serde_json::Value;
-
 use super::batches::{Codec, zstd};
 use super::fetcher::{Fetcher, TOPIC, batch_of, compressible, create_topic, n_stored_records, set};
-use super::support::{Broker, block_on, until};
+use super::support::{Broker, block_on, until, uses_feature};
 use crate::kafka::{Batch, Connection, LATEST, Record};
 use crate::servers::{Servers, proglog};
 
@@ -55,9 +52,9 @@ pub(super) fn batches(seed: u64, n_records: usize) -> Vec<Vec<Record>> {
 
 #[test]
 fn every_interface_and_a_backup_have_the_same_records_as_without_stored_batches() {
-    let views = ["0.1.4", "0.1.3"].map(|release| {
-        let broker = Broker::start_with(&["--compatible-with", release]);
-        let stores_batches = release == "0.1.4";
+    let views = [&[][..], &["--no-kafka-fetch-compression"][..]].map(|flags| {
+        let broker = Broker::start_with(flags);
+        let stores_batches = flags.is_empty();
         let mut producer = broker.connect();
         producer.create_topic(TOPIC, 1, &[]).expect("created");
         for records in batches(1, 20) {
@@ -65,10 +62,6 @@ fn every_interface_and_a_backup_have_the_same_records_as_without_stored_batches(
         }
         let dir = broker.0.log_dir(0);
         assert_eq!(has_stored_batches(&dir), stores_batches);
-        let info = block_on(broker.0.run(0, "info --output json")).expect("a status");
-        let info: Value = serde_json::from_str(&info).expect("JSON");
-        assert_eq!(info["rollback"]["version"], release);
-        assert_eq!(info["rollback"]["possible"], true);
         if stores_batches {
             assert_eq!(producer.delete_records(TOPIC, 5), Ok(5));
             assert!(
@@ -80,7 +73,7 @@ fn every_interface_and_a_backup_have_the_same_records_as_without_stored_batches(
         let copy = scratch.path().join("copy");
         run_in(&dir, &format!("backup {}", copy.display()));
         assert!(!has_stored_batches(&copy), "a COPY has batches that are too small for a pack");
-        assert!(!run_in(&copy, "info").contains("compressed batches"), "a COPY has the mark");
+        assert!(!uses_feature(&copy, "CompressedBatches"), "a COPY has the mark");
         let read = format!("read --offset 5: --log {TOPIC} --output json");
         let http = |path: &str| {
             block_on(broker.0.get(0, &format!("/v1/logs/{TOPIC}/{path}"))).expect("a response")
@@ -163,29 +156,13 @@ pub(super) fn lead(servers: &Servers, number: usize) -> Connection {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn a_cluster_stores_batches_once_all_nodes_may_and_each_node_knows_their_producers() {
-    let mut servers = Servers::stopped_with_kafka(3, &["--no-repair"]);
-    servers.flags[2].push("--compatible-with=0.1.3".to_owned());
-    let mut servers = block_on(servers.start_first(3));
+fn a_cluster_stores_batches_and_each_node_knows_their_producers() {
+    let servers = block_on(Servers::with_kafka(3, &["--no-repair"]));
     create_topic(&mut Connection::to(&servers.kafka[block_on(servers.leader())]), 4);
-    assert_eq!(lead(&servers, 0).produce(TOPIC, &idempotent(0)), Ok(1));
-    assert!(!has_stored_batches(&servers.log_dir(0)), "an OLD node could get a stored batch");
-
-    assert!(servers.end(2, Signal::TERM));
-    servers.flags[2].pop();
-    servers.start_one(2);
-    block_on(servers.wait_for_status(2, "/readyz", 200));
-    let mut sequence = 0;
-    until("a batch is stored as it came", || {
-        sequence += 20;
-        assert_eq!(
-            lead(&servers, 0).produce(TOPIC, &idempotent(sequence)),
-            Ok(1 + i64::from(sequence))
-        );
-        has_stored_batches(&servers.log_dir(0)).then_some(())
-    });
-    let first = 1 + i64::from(sequence);
-    assert_eq!(lead(&servers, 1).produce(TOPIC, &idempotent(sequence)), Ok(first), "stored TWICE");
+    let first = 1;
+    assert_eq!(lead(&servers, 0).produce(TOPIC, &idempotent(0)), Ok(first));
+    assert!(has_stored_batches(&servers.log_dir(0)));
+    assert_eq!(lead(&servers, 1).produce(TOPIC, &idempotent(0)), Ok(first), "stored TWICE");
     let fetched = Fetcher::new(&servers.kafka[1], "kgo").read_from(first).expect("records");
     assert_eq!((fetched.len(), n_stored_records(&servers)), (20, 20));
 

@@ -245,3 +245,11 @@ pub(crate) fn stable_pair(address: &str) -> (Consumer, Consumer) {
     leader.share_with(&mut other);
     (leader, other)
 }
+
+/// Whether the catalog of a directory records the use of a variant of `StoredFeature`. No command shows that.
+pub(crate) fn uses_feature(dir: &std::path::Path, feature: &str) -> bool {
+    let catalog = proglog::log::CatalogReader::open(dir).and_then(|reader| reader.load());
+    let catalog = format!("{:?}", catalog.expect("a catalog"));
+    let (_, rest) = catalog.split_once("features: {").expect("a set of features");
+    rest.split_once('}').expect("its end").0.split(", ").any(|used| used == feature)
+}

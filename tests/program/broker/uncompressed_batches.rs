@@ -57,28 +57,31 @@ fn position_of(batch: &Batch, store: &Path) -> usize {
 
 #[test]
 fn every_reader_gets_the_same_records_as_without_uncompressed_batches() {
-    compare_readers(N_RECORDS, "--compatible-with=0.1.5");
+    compare_readers(N_RECORDS);
 }
 
 #[test]
 fn every_reader_gets_the_same_records_as_without_small_batches() {
     // Some records of `batches` have headers, so these take about as much as `N_SMALL` others.
-    compare_readers(120, "--compatible-with=0.1.6");
+    compare_readers(120);
 }
 
-/// Reads batches of `n_records` in every way, from a server that stores them whole and from one with `older_flag`.
-fn compare_readers(n_records: usize, older_flag: &str) {
-    let views = [&[][..], &[older_flag][..]].map(|flags| {
-        let broker = Broker::start_with(flags);
+/// Reads batches of `n_records` in every way, from a server that stores them whole, and from one that gets them in
+/// pieces which are too small for that.
+fn compare_readers(n_records: usize) {
+    let views = [true, false].map(|is_whole| {
+        let broker = Broker::start();
         broker.connect().create_topic(TOPIC, 1, &[]).expect("created");
         let sent = batches(1, n_records);
         for records in [&sent[0][..], &sent[1][..], &sent[2][..3], &sent[3][..]] {
-            send(&broker, &Batch::of(records));
+            for piece in records.chunks(if is_whole { n_records } else { 30 }) {
+                send(&broker, &Batch::of(piece));
+            }
         }
         let dir = broker.0.log_dir(0);
-        assert_eq!(has_stored_batches(&dir), flags.is_empty());
+        assert_eq!(has_stored_batches(&dir), is_whole);
         let whole = Fetcher::new(broker.address(), "").read_from(0).expect("records");
-        let n_whole = if flags.is_empty() { 3 * n_records as u64 } else { 0 };
+        let n_whole = if is_whole { 3 * n_records as u64 } else { 0 };
         assert_eq!((whole.len(), n_stored_records(&broker.0)), (3 * n_records + 3, n_whole));
         let mut modest = Fetcher::new(broker.address(), "kgo");
         modest.max_bytes = (45 * n_records) as _;
@@ -256,15 +259,15 @@ fn a_flipped_bit_in_a_small_batch_reaches_no_reader_and_spares_the_other_batches
 }
 
 #[test]
-fn a_batch_just_below_what_the_named_release_can_read_is_stored_record_by_record() {
-    let broker = start(&["--compatible-with=0.1.6"]);
+fn a_batch_with_few_records_is_stored_as_it_came_from_64_kib_on() {
+    let broker = start(&[]);
     let batch_of = |value_bytes| {
         let last = Record { timestamp: 1, ..Record::of(&vec![b'v'; value_bytes]) };
         Batch::of(&[compressible(20), vec![last]].concat())
     };
     let value_bytes = 65_535 - (batch_of(60_000).records.len() - 60_000);
     send(&broker, &batch_of(value_bytes));
-    assert!(!has_stored_batches(&broker.0.log_dir(0)), "0.1.6 CAN'T READ this batch");
+    assert!(!has_stored_batches(&broker.0.log_dir(0)));
     send(&broker, &batch_of(value_bytes + 1));
     assert!(has_stored_batches(&broker.0.log_dir(0)));
 }
@@ -402,41 +405,25 @@ fn a_copy_of_javas_batches_takes_at_most_a_tenth_more_space() {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn a_cluster_stores_uncompressed_batches_once_all_nodes_may() {
-    upgrade_cluster(N_RECORDS, "--compatible-with=0.1.5");
+fn a_cluster_stores_uncompressed_batches() {
+    store_in_cluster(N_RECORDS);
 }
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn a_cluster_stores_small_batches_once_all_nodes_may() {
-    upgrade_cluster(N_SMALL, "--compatible-with=0.1.6");
+fn a_cluster_stores_small_batches() {
+    store_in_cluster(N_SMALL);
 }
 
-/// Sends batches of `n_records` while one node has `older_flag`, and afterwards.
-fn upgrade_cluster(n_records: usize, older_flag: &str) {
+fn store_in_cluster(n_records: usize) {
     let records = compressible(n_records);
-    let mut servers = Servers::stopped_with_kafka(3, &[]);
-    servers.flags[2].push(older_flag.to_owned());
-    let mut servers = block_on(servers.start_first(3));
+    let servers = block_on(Servers::with_kafka(3, &[]));
     create_topic(&mut Connection::to(&servers.kafka[block_on(servers.leader())]), 0);
     let idempotent = |sequence| Batch { producer: (7, 0, sequence), ..Batch::of(&records) };
-    assert_eq!(lead(&servers, 0).produce(TOPIC, &idempotent(0).encode()), Ok(1));
-    assert!(
-        !has_stored_batches(&servers.log_dir(0)),
-        "an OLD node could get an uncompressed batch"
-    );
-
-    assert!(servers.end(2, Signal::TERM));
-    servers.flags[2].pop();
-    servers.start_one(2);
-    block_on(servers.wait_for_status(2, "/readyz", 200));
-    let mut sequence = 0;
-    let first = until("a batch is stored as it came", || {
-        sequence += n_records as i32;
-        let first = lead(&servers, 0).produce(TOPIC, &idempotent(sequence).encode());
-        has_stored_batches(&servers.log_dir(0)).then(|| first.expect("stored"))
-    });
-    let retried = lead(&servers, 1).produce(TOPIC, &idempotent(sequence).encode());
+    let first = 1;
+    assert_eq!(lead(&servers, 0).produce(TOPIC, &idempotent(0).encode()), Ok(first));
+    assert!(has_stored_batches(&servers.log_dir(0)));
+    let retried = lead(&servers, 1).produce(TOPIC, &idempotent(0).encode());
     assert_eq!(retried, Ok(first), "stored TWICE");
     let fetched = Fetcher::new(&servers.kafka[1], "kgo").read_from(first).expect("records");
     assert_eq!((fetched.len(), n_stored_records(&servers)), (n_records, n_records as u64));

@@ -173,33 +173,6 @@ fn the_topic_of_offsets_is_never_created() {
 }
 
 #[test]
-fn only_librdkafka_is_invited_to_fail_while_the_consumer_protocol_is_off() {
-    let broker = Broker::start_with(&["--compatible-with=0.1.4"]);
-    for (name, version, is_listed) in [
-        ("librdkafka", "2.12.0", true),
-        ("confluent-kafka-go", "2.12.0", true),
-        ("shop", "1.0-rdkafka-2.12.0", true),
-        ("kgo", "1.19.0", false),
-        ("apache-kafka-java", "4.1.0", false),
-        ("", "", false),
-    ] {
-        let request = ApiVersionsRequest::default()
-            .with_client_software_name(text(name))
-            .with_client_software_version(text(version));
-        let apis = Wire::new(broker.connect(), 3).call(&request).api_keys;
-        let api = apis.iter().find(|api| api.api_key == ConsumerGroupHeartbeat as i16);
-        assert_eq!(api.map(|api| api.max_version), is_listed.then_some(1), "{name}");
-    }
-    let heartbeat = ConsumerGroupHeartbeatRequest::default();
-    Wire::new(broker.connect(), 0)
-        .exchange(ConsumerGroupHeartbeat, &heartbeat)
-        .expect("a response");
-    until("the reason is logged", || {
-        broker.0.said(0).contains("set group.protocol=classic").then_some(())
-    });
-}
-
-#[test]
 fn a_share_consumer_of_librdkafka_is_invited_to_fail_and_is_logged() {
     const SHARE_GROUP_HEARTBEAT: i16 = 76;
     let broker = Broker::start_with(&[]);

@@ -13,13 +13,13 @@ use crate::waiting::until;
 const N_RECORDS: usize = 1000;
 
 /// Records of about 100 KB in all.
-pub(crate) fn events() -> Vec<String> {
+fn events() -> Vec<String> {
     let event = |number| format!(r#"{{"number":{number},"page":"/{}"}}"#, "products/".repeat(9));
     (0..N_RECORDS).map(event).collect()
 }
 
 /// Whether the WAL in a node's directory has one of the events as plain bytes.
-pub(crate) fn has_plain_events(dir: &Path) -> bool {
+fn has_plain_events(dir: &Path) -> bool {
     let store = fs::read(dir.join("wal/0.store")).expect("a WAL");
     let last = events().pop().expect("an event");
     store.windows(last.len()).any(|bytes| bytes == last.as_bytes())

@@ -26,7 +26,7 @@
 
 mod appends;
 mod bootstrap;
-pub(crate) mod compressed_rounds;
+mod compressed_rounds;
 mod damage;
 mod directories;
 mod divergence;

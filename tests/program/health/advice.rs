@@ -129,7 +129,7 @@ impl Standalone {
     }
 
     fn restore_topic(&self, advice: &str) -> RunOutput {
-        for warning in ["a running server", "set groups back", "removed records", "rollback"] {
+        for warning in ["a running server", "set groups back", "removed records"] {
             assert!(advice.contains(warning), "{advice}");
         }
         let [dry_run, dearer, ..] = commands(advice)[..] else { panic!("{advice}") };

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
 use super::scrub::{NEVER, OFTEN, first_store, flip, position_of, wait_for_damaged_files};
-use super::support::{json, metric, start};
+use super::support::{metric, start};
 use crate::kafka::{Batch, Connection, Record, Transactional};
 use crate::servers::{NAMES, Servers, proglog};
 use crate::waiting::until;
@@ -101,10 +101,6 @@ async fn a_follower_repairs_a_stored_batch_and_the_records_of_transactions() {
     let mut servers = Servers::with_kafka(2, &[OFTEN, "--election-timeout=4s"]).await;
     let leader = servers.leader().await;
     let hurt = 1 - leader;
-    // Batches are stored as they came only once the leader knows the version of its peer.
-    let knows_peer =
-        async || json(&servers, leader, "cluster status").await["rollback"]["new_formats"] == true;
-    until("the leader knows its peer", async || knows_peer().await.then_some(())).await;
     for command in ["topics create stored --compress", "topics create paid"] {
         servers.run(leader, command).await.expect("a topic");
     }

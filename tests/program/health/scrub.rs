@@ -167,10 +167,6 @@ async fn a_flipped_bit_on_a_follower_is_reported_in_each_kind_of_segment_and_aft
     let plain = Batch::of(&records);
     let compressed = compress_to_vec(&plain.records[..], CompressionLevel::Fastest);
     let stored = Batch { attributes: 4, records: compressed.clone(), ..Batch::of(&records) };
-    // Batches are stored as they came only once the leader knows the version of its peer.
-    let knows_peer =
-        async || json(&servers, leader, "cluster status").await["rollback"]["new_formats"] == true;
-    until("the leader knows its peer", async || knows_peer().await.then_some(())).await;
     let mut producer = Connection::to(&servers.kafka[leader]);
     // Half of the records are too few for a stored batch, so each gets a frame of its own.
     let halves = [&Batch::of(&records[..50]), &Batch::of(&records[50..])];

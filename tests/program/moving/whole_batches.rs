@@ -6,6 +6,7 @@ use std::path::Path;
 use super::recorded::replaying_response;
 use super::support::{Move, assert_says, consume, run};
 use crate::broker::producer_codecs::LZ4;
+use crate::broker::support::uses_feature;
 use crate::kafka::{Batch, Fields, Record, TRANSACTIONAL};
 
 const TOPIC: &str = "orders";
@@ -126,9 +127,8 @@ fn only_batches_that_a_server_would_keep_stay_whole_and_readers_get_the_same_rec
 
     let in_kafka = history.iter().flat_map(|sent| (sent.offset..).zip(sent.records.clone()));
     let in_kafka = Vec::from_iter(in_kafka.filter(|(offset, _)| *offset >= LOG_START));
-    assert!(consume(&mut moving.serve(&["--compatible-with=0.1.3"]), TOPIC) == in_kafka);
-    let info = run(&format!("info --server {}", moving.copy.grpc[0])).success();
-    assert_says(&info, "compressed batches are stored");
+    assert!(consume(&mut moving.serve(&[]), TOPIC) == in_kafka);
+    assert!(uses_feature(&moving.destination(), "CompressedBatches"), "the copy lacks the MARK");
 }
 
 #[test]

@@ -17,14 +17,16 @@ use super::directories::{copy_of, proglog, serve, until, verify};
 use super::format_5::{assert_cluster_opens, run};
 use super::format_7::{assert_continues, assert_shows};
 use super::server::call;
+use crate::broker::support::uses_feature;
 
 const RESPONSES: &str = "0.1.8/standalone.json";
 
 #[test]
 fn stored_access_a_swaps_end_whole_lz4_and_an_appended_commit_open_whole_and_continue() {
     let dir = copy_of("0.1.8/standalone");
-    let server = serve(dir.path(), "--compatible-with 0.1.7");
-    assert_shows(&server, "info", &["partitions ended", "ACL rules or users"]);
+    let server = serve(dir.path(), "");
+    assert!(uses_feature(dir.path(), "SwapEnds"));
+    assert!(uses_feature(dir.path(), "Access"));
     assert_shows(&server, "groups describe mailer --output json", &[r#""offset":5"#]);
     assert_continues(server, dir.path(), RESPONSES);
 }

@@ -19,6 +19,7 @@ use rustix::process::Signal;
 use super::directories::{assert_responds_as_released, copy_of, proglog, serve, until, verify};
 use super::format_5::{assert_cluster_opens, assert_evicted_records_are_kept, run};
 use super::server::call;
+use crate::broker::support::uses_feature;
 use crate::serving::Serving;
 
 const RESPONSES: &str = "0.1.5/standalone.json";
@@ -47,9 +48,10 @@ pub(super) fn assert_continues(server: Serving, dir: &Path, responses: &str) {
 fn counts_baselines_a_restored_topic_and_a_group_open_whole_and_continue() {
     let dir = copy_of("0.1.5/standalone");
     assert_eq!(verify(dir.path()), Some(0));
-    let server = serve(dir.path(), "--compatible-with 0.1.4");
-    assert_shows(&server, "info", &["towards size limits", "group.protocol", "topics restore"]);
-    assert_shows(&server, "groups describe mailer", &["released", "orders"]);
+    let server = serve(dir.path(), "");
+    assert!(uses_feature(dir.path(), "StagedLogs"));
+    assert_shows(&server, "groups describe mailer", &["released", "orders", "consumer"]);
+    assert_shows(&server, "topics describe pods", &["the limit is old"]);
     assert_continues(server, dir.path(), RESPONSES);
 
     let backup = copy_of("0.1.5/backup");

@@ -15,6 +15,7 @@ use std::fs;
 use super::directories::{copy_of, proglog, serve, verify};
 use super::format_5::{assert_cluster_opens, assert_evicted_records_are_kept, run};
 use super::format_7::{assert_continues, assert_shows};
+use crate::broker::support::uses_feature;
 
 const RESPONSES: &str = "0.1.6/standalone.json";
 
@@ -22,8 +23,8 @@ const RESPONSES: &str = "0.1.6/standalone.json";
 fn uncompressed_batches_and_waiting_records_open_whole_and_continue() {
     let dir = copy_of("0.1.6/standalone");
     assert_eq!(verify(dir.path()), Some(0));
-    let server = serve(dir.path(), "--compatible-with 0.1.5");
-    assert_shows(&server, "info", &["large uncompressed batches"]);
+    let server = serve(dir.path(), "");
+    assert!(uses_feature(dir.path(), "UncompressedBatches"));
     assert_shows(&server, "info --log prices", &["491 B waiting"]);
     assert_continues(server, dir.path(), RESPONSES);
 

@@ -15,8 +15,9 @@ use serde_json::Value;
 
 use super::directories::{copy_of, data, proglog, serve, verify};
 use super::format_5::{assert_cluster_opens, run};
-use super::format_7::{assert_continues, assert_shows};
+use super::format_7::assert_continues;
 use super::server::call;
+use crate::broker::support::uses_feature;
 
 const RESPONSES: &str = "0.1.7/standalone.json";
 
@@ -24,8 +25,8 @@ const RESPONSES: &str = "0.1.7/standalone.json";
 fn small_batches_open_whole_and_continue() {
     let dir = copy_of("0.1.7/standalone");
     assert_eq!(verify(dir.path()), Some(0));
-    let server = serve(dir.path(), "--compatible-with 0.1.6");
-    assert_shows(&server, "info", &["to 0.1.6 isn't possible", "less than 64 KiB"]);
+    let server = serve(dir.path(), "");
+    assert!(uses_feature(dir.path(), "SmallBatches"));
     assert_continues(server, dir.path(), RESPONSES);
 }
 
@@ -33,8 +34,9 @@ fn small_batches_open_whole_and_continue() {
 fn a_replaced_topic_opens_whole_and_continues() {
     let dir = copy_of("0.1.7/replaced/standalone");
     assert_eq!(verify(dir.path()), Some(0));
-    let server = serve(dir.path(), "--compatible-with 0.1.6");
-    assert_shows(&server, "info", &["less than 64 KiB", "--replace"]);
+    let server = serve(dir.path(), "");
+    assert!(uses_feature(dir.path(), "SmallBatches"));
+    assert!(uses_feature(dir.path(), "Replacements"));
     assert_continues(server, dir.path(), "0.1.7/replaced/standalone.json");
 }
 

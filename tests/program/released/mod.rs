@@ -1,5 +1,6 @@
 //! What the released program offers. Scripts and clients rely on it, so nothing of it may vanish.
 //!
+//! - `clusters`: the stored cluster of each release, with a node that returns late
 //! - `command_line`: subcommands, arguments, flags and their values, environment variables, exit codes, fields of JSON
 //! - `directories`, and `format_5` to `format_11`: what it has stored
 //! - `library`: what can be used of the crate
@@ -10,6 +11,7 @@
 //! from its commit with
 //! `tests/released/document && PROGLOG_BLESS=1 cargo test --test program released:: -- --include-ignored`.
 
+mod clusters;
 mod command_line;
 mod directories;
 mod format_10;

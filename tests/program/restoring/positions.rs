@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use super::mending::{append_long, lose_first_segment};
 use super::replacing::{append, create_again, values};
 use super::support::{Scene, document};
-use crate::broker::support::{block_on, until};
+use crate::broker::support::{block_on, until, uses_feature};
 use crate::kafka::{code, position_after};
 use crate::nodes::noise;
 use crate::servers::NAMES;
@@ -105,23 +105,6 @@ fn a_fetch_passes_a_lost_first_segment_only_once_its_loss_is_accepted() {
 }
 
 #[test]
-fn only_the_first_swap_says_which_rollback_it_ends() {
-    for (flags, release) in [(&[][..], "0.1.7"), (&["--compatible-with=0.1.7"][..], "0.1.6")] {
-        let scene = Scene::standalone(flags);
-        scene.run("topics create t").success();
-        append(&scene, "old", 0..2);
-        scene.run("backup log --log t").success();
-        let note = format!("rules out a rollback to {release} or older");
-        for (words, is_first) in [("--dry-run", true), ("", true), ("--dry-run", false)] {
-            scene.run("truncate --log t --before end").success();
-            let run = scene.restore(&format!("t --replace {words}"));
-            assert_eq!(run.stderr.contains(&note), is_first, "{}", run.stderr);
-            assert_eq!(document(run)["ends_rollback_to"].as_str(), is_first.then_some(release));
-        }
-    }
-}
-
-#[test]
 fn a_removal_that_a_client_asks_for_is_reported_as_ever() {
     for way in ["DeleteRecords", "server", "directory"] {
         let mut scene = Scene::standalone(&[]);
@@ -159,43 +142,10 @@ fn backups_leave_the_end_of_the_swap_out() {
     assert!(scene.servers.end(0, Signal::TERM));
     let dir = scene.servers.log_dir(0);
     scene.source.run_bare(&format!("--dir {} backup of-directory", dir.display())).success();
-    let info = format!("dev --compatible-with 0.1.7 -- {} info", env!("CARGO_BIN_EXE_proglog"));
-    let has_swap_end = |dir: &str| {
-        scene.source.run_bare(&format!("--dir {dir} {info}")).success().contains("partitions ended")
-    };
-    assert!(has_swap_end(&dir.display().to_string()));
-    assert!(!has_swap_end("of-server") && !has_swap_end("of-directory"));
-}
-
-/// The swap of an older release sends the group back, warns that it may jump, and stores nothing new.
-fn assert_swaps_as_ever(scene: &Scene) {
-    scene.run("topics create t --retain-age 1d").success();
-    let old = "{\"text\":\"old\",\"timestamp\":\"2020-01-01T00:00:00Z\"}\n";
-    scene.source.run("topics create t --retain-age 1d").success();
-    scene.source.run_with("append --topic t --format json", old.as_bytes()).success();
-    scene.source.run_with("append --topic t", b"kept").success();
-    scene.source.run("groups reset g --topic t --to start --yes").success();
-    append(scene, "new", 0..1);
-    let run = scene.restore("t --replace --accept-loss");
-    assert!(run.stderr.contains("A consumer then skips to the end"), "{}", run.stderr);
-    run.success();
-    assert_eq!(first_fetched(scene, 0), Err(code::OFFSET_OUT_OF_RANGE));
-    let info = scene.run("info").success();
-    assert!(info.contains("is possible"), "{info}");
-}
-
-#[test]
-fn a_server_that_stays_compatible_swaps_and_warns_as_ever() {
-    assert_swaps_as_ever(&Scene::standalone(&["--compatible-with=0.1.7"]));
-}
-
-#[test]
-#[ignore = "slow; .ci/run runs it"]
-fn one_older_node_keeps_the_ends_out_of_a_swap() {
-    let mut scene = Scene::cluster();
-    scene.servers.flags[2].push("--compatible-with=0.1.7".to_owned());
-    scene.kill_and_restart();
-    assert_swaps_as_ever(&scene);
+    assert!(uses_feature(&dir, "SwapEnds"));
+    for backup in ["of-server", "of-directory"] {
+        assert!(!uses_feature(&scene.source.log().with_file_name(backup), "SwapEnds"), "{backup}");
+    }
 }
 
 #[test]
@@ -203,10 +153,6 @@ fn one_older_node_keeps_the_ends_out_of_a_swap() {
 fn the_end_of_a_swap_survives_a_snapshot_and_a_failover_and_so_does_a_truncation() {
     let mut scene = Scene::cluster_with(&["--wal-bytes=32KiB"]);
     let late = scene.entry;
-    until("all nodes have reported their version", || {
-        let status = document(scene.run("cluster status --output json"));
-        (status["rollback"]["new_formats"] == true).then_some(())
-    });
     scene.entry = block_on(scene.servers.leader());
     scene.servers.end(late, Signal::KILL);
     let start = swap_with_late_start(&scene);

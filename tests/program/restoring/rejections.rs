@@ -78,17 +78,3 @@ fn a_restore_needs_admin_produce_and_its_groups() {
     }
     restore("user3").success();
 }
-
-#[test]
-fn a_restore_ends_the_rollback_unless_the_server_stays_compatible() {
-    let mut scene = Scene::standalone(&["--compatible-with", "0.1.4"]);
-    scene.source.run("topics create t").success();
-    assert_rejected(&scene.run("topics restore t --from log --output json"), "upgrade_needed");
-    scene.servers.flags[0].clear();
-    scene.kill_and_restart();
-    scene.restore("t").success();
-    scene.run("topics delete t --yes").success();
-    scene.servers.flags[0].push("--compatible-with=0.1.4".to_owned());
-    scene.kill_and_restart();
-    assert!(scene.run("info").success().contains("`topics restore` has been used"));
-}

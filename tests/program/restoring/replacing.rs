@@ -222,21 +222,6 @@ fn a_backup_that_is_damaged_or_does_not_fit_changes_nothing() {
 }
 
 #[test]
-fn a_server_that_stays_compatible_replaces_nothing() {
-    let mut scene = Scene::standalone(&["--compatible-with", "0.1.6"]);
-    back_up(&scene, "");
-    create_again(&scene, "");
-    let words = "topics restore t --from log --replace --output json";
-    assert_rejected(&scene.run(words), "upgrade_needed");
-    scene.servers.flags[0].clear();
-    scene.kill_and_restart();
-    scene.run(words).success();
-    scene.servers.flags[0].push("--compatible-with=0.1.6".to_owned());
-    scene.kill_and_restart();
-    assert!(scene.run("info").success().contains("`topics restore --replace` has been used"));
-}
-
-#[test]
 fn a_replacement_needs_the_permission_to_read_the_live_topic() {
     let all = ["admin", "produce", "consume"].map(|action| format!("p, all, t, {action}\n"));
     let server =

@@ -110,7 +110,7 @@ fn call(scene: &Scene, method: &str, message: &impl Message) -> Result<Bytes, St
         }
     };
     until("the cluster is ready", || match block_on(attempt()) {
-        Err(code) if code == "upgrade_needed" || code == "no_leader" => None,
+        Err(code) if code == "no_leader" => None,
         response => Some(response),
     })
 }

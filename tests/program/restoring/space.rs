@@ -111,9 +111,7 @@ fn abandon_restore(source: &Place, address: &str) {
     fill(source, "t~1", 0..101);
     flip_bit(source, "t~1");
     let words = format!("topics restore t --from log --output json --server {address}");
-    let failed = until("all nodes have reported their version", || {
-        Some(source.run(&words)).filter(|it| !it.stderr.contains("upgrade_needed"))
-    });
+    let failed = source.run(&words);
     assert_rejected(&failed, "corrupt");
 }
 

@@ -56,10 +56,7 @@ impl Scene {
 
     /// Restores from the source, with JSON as the output.
     pub(super) fn restore(&self, words: &str) -> RunOutput {
-        let restore = || self.run(&format!("topics restore --from log --output json {words}"));
-        until("all nodes have reported their version", || {
-            Some(restore()).filter(|it| !it.stderr.contains("upgrade_needed"))
-        })
+        self.run(&format!("topics restore --from log --output json {words}"))
     }
 
     /// A connection to the leader.

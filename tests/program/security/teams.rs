@@ -94,13 +94,16 @@ fn a_node_soon_writes_a_checkpoint_that_shows_a_newer_feature() {
 }
 
 #[test]
-fn a_compatible_server_stores_a_cursor_as_the_previous_release_does() {
-    let server = Guarded::start_by(POLICY, |flags| {
-        block_on(Servers::standalone(&[flags, &["--compatible-with", "0.1.3"]].concat()))
-    });
-    run(&server, "root", "topics create t --partitions 3").expect("created");
-    run(&server, "bob", "--log t cursors set g end").expect("set");
-    assert_eq!(offsets(&mut server.login("ann")), [0, -1, -1]);
+fn a_server_with_compatible_with_starts_and_applies_a_describe_rule() {
+    for flag in ["--compatible-with=0.1.8", "--compatible-with=0.1.9"] {
+        let policy = "p, root, *, admin\np, ann, t, describe\n";
+        let server = Guarded::start_by(policy, |flags| {
+            block_on(Servers::standalone(&[flags, &[flag]].concat()))
+        });
+        run(&server, "root", "topics create t").expect("created");
+        run(&server, "ann", "topics describe t").expect("allowed");
+        assert!(run(&server, "bob", "topics describe t").is_err());
+    }
 }
 
 #[test]

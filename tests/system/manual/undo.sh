@@ -25,13 +25,6 @@ before() {
 "$(type -P proglog)" -d data serve --http-addr 127.0.0.1:8080 --grpc-addr 127.0.0.1:8400 >server.log 2>&1 &
 ready 8080
 
-# Only a server's first replacement mentions the rollback.
-quietly topics create earlier
-echo record | quietly append --topic earlier
-quietly backup earlier
-quietly truncate --topic earlier --before end
-quietly topics restore earlier --from earlier --replace
-
 quietly topics create orders --partitions 2 --retain-age 7d
 fill 500
 quietly groups reset mailer --topic orders --to 400 --yes

@@ -38,8 +38,6 @@ pub(crate) struct Topic<'a> {
     pub(super) logs: Vec<NewLog>,
     pub(super) schema_ids: SchemaIds,
     server_limit: Option<u64>,
-    /// Whether the swap is told where the live logs lack records, so that it lets the other groups stay.
-    tells_holes: bool,
     /// The number of live offsets that are marked as lost, and that the new logs leave out.
     pub(crate) n_dropped_lost: u64,
     /// The number of damaged offsets that stay empty, because they are compacted or aborted in the backup.
@@ -105,7 +103,6 @@ impl<'a> Topic<'a> {
             relation,
             logs: Vec::new(),
             server_limit: None,
-            tells_holes: false,
             n_dropped_lost: 0,
             n_emptied: 0,
             n_superseded: 0,
@@ -340,7 +337,6 @@ impl<'a> Topic<'a> {
         let keeps_offsets = self.keeps_offsets();
         let n_logs = if keeps_offsets { self.live.len() } else { self.sources.len() };
         self.server_limit = plan.server_limit();
-        self.tells_holes = keeps_offsets && plan.guards_clients();
 
         for (number, sent) in staged.take(n_logs).enumerate() {
             let log = &sent.log;
@@ -500,7 +496,7 @@ impl<'a> Topic<'a> {
     pub(super) fn successors(&self) -> Vec<Successor> {
         let successor = |(number, new): (usize, &NewLog)| {
             let log = &new.sent.log;
-            let live = if self.tells_holes { self.live.get(number) } else { None };
+            let live = if self.keeps_offsets() { self.live.get(number) } else { None };
             // An open transaction may hold the copy back before one of the backup's cursors.
             let within =
                 |it: &Cursor| Cursor { offset: it.offset.min(log.offsets.end), ..it.clone() };

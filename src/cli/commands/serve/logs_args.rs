@@ -1,8 +1,10 @@
 //! The limits of named logs, cursors, producers and transactions, and the formats that they may use.
 
+use std::ffi::OsStr;
 use std::time::Duration;
 
-use clap::Args;
+use clap::builder::{PossibleValue, TypedValueParser};
+use clap::{Arg, Args, Command};
 
 use crate::log::Release;
 use crate::service::{LocalLogSetConfig, Retention};
@@ -50,9 +52,40 @@ pub(super) struct LogSetArgs {
     /// Turn off the features that would prevent a rollback to this release; one node with this flag does so for its
     /// whole cluster
     #[arg(long, env = "PROGLOG_COMPATIBLE_WITH", value_name = "VERSION")]
-    #[arg(value_parser = Release::OLDER.map(Release::name))]
+    #[arg(value_parser = OlderRelease)]
     #[arg(help_heading = "Upgrades")]
-    pub(super) compatible_with: Option<String>,
+    compatible_with: Option<Release>,
+}
+
+/// Parses `--compatible-with`. For an older release, clap's own error would suggest a newer one, without saying that
+/// this gives up the rollback.
+#[derive(Clone)]
+struct OlderRelease;
+
+impl TypedValueParser for OlderRelease {
+    type Value = Release;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<Release, clap::Error> {
+        let parse = |text: &str| {
+            Release::OLDER.into_iter().find(|release| release.name() == text).ok_or_else(|| {
+                format!(
+                    "it has to be {}; after an upgrade from an older release, leave it out, and keep a backup as \
+                     the way back",
+                    Release::OLDER.map(Release::name).join(" or ")
+                )
+            })
+        };
+        parse.parse_ref(command, arg, value)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(Release::OLDER.into_iter().map(|release| PossibleValue::new(release.name()))))
+    }
 }
 
 /// Parses a timeout that Kafka's protocol can express: a positive number of milliseconds that fits into 31 bits.
@@ -79,9 +112,7 @@ impl LogSetArgs {
             max_open_logs: usize::try_from(max_open_logs).unwrap_or(usize::MAX),
             hold_bytes: self.hold_bytes,
             dedup_bytes: self.dedup_bytes,
-            compatible_with: Release::OLDER
-                .into_iter()
-                .find(|release| self.compatible_with.as_deref() == Some(release.name())),
+            compatible_with: self.compatible_with,
             ..LocalLogSetConfig::default()
         }
     }

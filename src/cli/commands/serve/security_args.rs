@@ -183,12 +183,8 @@ impl SecurityArgs {
     }
 
     /// Loads the files of certificates, keys, users and policies. An ACL needs callers that can authenticate, or a
-    /// Kafka listener for anonymous ones. With `may_roll_back`, older versions have to accept its policy, too.
-    pub(super) fn load(
-        &self,
-        admits_anonymous: bool,
-        may_roll_back: bool,
-    ) -> Result<Protection, Failure> {
+    /// Kafka listener for anonymous ones.
+    pub(super) fn load(&self, admits_anonymous: bool) -> Result<Protection, Failure> {
         self.check_pairs()?;
         if self.acl_policy_file.is_some() && !self.knows_callers() && !admits_anonymous {
             let message =
@@ -199,7 +195,7 @@ impl SecurityArgs {
         }
         let mut guard = Guard::new(GuardConfig {
             verifier: self.verifier()?,
-            access_list: self.access_list(may_roll_back)?,
+            access_list: self.access_list()?,
             log_name: self.log_name.clone(),
             has_client_ca: self.tls_client_ca.is_some(),
         });
@@ -265,11 +261,10 @@ impl SecurityArgs {
         self.acl_model_file.is_some()
     }
 
-    fn access_list(&self, may_roll_back: bool) -> Result<Option<AccessList>, Failure> {
+    fn access_list(&self) -> Result<Option<AccessList>, Failure> {
         let Some(policy_file) = self.acl_policy_file.clone() else { return Ok(None) };
         let config = AccessListConfig { policy_file, model_file: self.acl_model_file.clone() };
-        let limits =
-            AclLimits { forbids_describe: may_roll_back, forbids_deny: self.stored_access };
+        let limits = AclLimits { forbids_deny: self.stored_access };
         AccessList::open_within(config, limits).map(Some).map_err(|error| unusable("acl", &error))
     }
 }
@@ -334,7 +329,7 @@ mod tests {
         ] {
             let security = parse(words);
             assert!(!security.is_protected(), "{words}");
-            let failure = security.load(false, false).expect_err(words);
+            let failure = security.load(false).expect_err(words);
             assert!(failure.message.ends_with(&format!(" needs {missing}")), "{failure}");
         }
         assert!(parse("--tls-cert a --tls-key b --token-key k").is_protected());
@@ -347,9 +342,8 @@ mod tests {
         let policy = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&policy, "p, root, *, admin\n").expect("written");
         let acl = format!("--acl-policy-file {}", policy.path().display());
-        let load = |more: &str| {
-            parse(&format!("--token-key http://127.0.0.1:1 {more}")).load(false, false)
-        };
+        let load =
+            |more: &str| parse(&format!("--token-key http://127.0.0.1:1 {more}")).load(false);
         for half in ["--token-issuer a", "--token-audience a", acl.as_str()] {
             let failure = load(half).expect_err(half);
             assert!(

@@ -38,7 +38,6 @@ use crate::cli::system::blocking_client::BlockingClient;
 use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::source::SourceLog;
 use crate::log::{LogEntry, LogError, LogId, LogName, LogSettings};
-use crate::service::UPGRADE_NEEDED;
 use crate::text::words::named;
 
 pub(super) fn run(
@@ -198,12 +197,6 @@ impl Command<'_> {
             }
         }
         removed::check(&removed, args.accept_loss)?;
-        if let Some(release) = replacement_report::ended_rollback(&run) {
-            context.note(&format!(
-                "a replacement rules out a rollback to {release} or older; that matters only if you have just upgraded \
-                 from such a version"
-            ));
-        }
         run.run(&Progress::new(context, args.dry_run)).map_err(failed)?;
         let missing = run.missing_schemas().map_err(failed)?;
 
@@ -266,14 +259,7 @@ fn cancel(
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
     let topics = Vec::from_iter(args.topics.iter().map(|topic| (topic.clone(), None)));
-    server.call(server.client.cancel_restore(&topics)).map_err(|failure| {
-        if failure.code != UPGRADE_NEEDED {
-            return failure;
-        }
-        failure.hint(
-            "if `proglog topics list` shows the topic as hidden, `proglog topics delete NAME --yes` cancels its restore",
-        )
-    })?;
+    server.call(server.client.cancel_restore(&topics))?;
     let names = Vec::from_iter(args.topics.iter().map(LogName::as_str));
     let sentence = format!(
         "cancelled any unfinished restore of {}",

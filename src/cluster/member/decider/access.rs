@@ -3,7 +3,6 @@
 use super::Decider;
 use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::{Edit, LogError, StoredFeature};
-use crate::service::ACCESS_NEEDS_UPGRADE;
 
 impl Decider {
     pub(super) fn change_access(
@@ -24,11 +23,8 @@ impl Decider {
         Ok(evaluation.outcomes)
     }
 
-    /// Fails unless every member can read stored access, and has reported that it uses it.
-    fn check_first_access(&mut self) -> Result<(), String> {
-        self.require_feature(StoredFeature::Access, "no rules or users can be stored")
-            .map_err(|_| ACCESS_NEEDS_UPGRADE.to_owned())?;
-
+    /// Fails unless every member has reported that it uses stored access.
+    fn check_first_access(&self) -> Result<(), String> {
         let has_flag = |id| {
             if id == self.consensus.id() {
                 return self.limits.has_stored_access;

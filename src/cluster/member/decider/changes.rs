@@ -1,24 +1,14 @@
 //! Decides the changes of logs, topics, cursors and groups.
 
 use super::Decider;
-use crate::log::{Change, CursorStatus, Edit, GroupChange, LogError, LogId, TopicChange};
+use crate::log::{Change, CursorStatus, Edit, LogError, LogId, TopicChange};
 
 impl Decider {
     pub(super) fn change_topic(
         &mut self,
         change: &TopicChange,
     ) -> Result<Vec<CursorStatus>, LogError> {
-        if change.definition.producer_codec.is_some() {
-            self.require_producer_codecs()?;
-        }
-        let mut plan = self.catalog.plan(change, self.limits.max_logs)?;
-        let is_definition = |change: &Change| matches!(change, Change::Define { .. });
-        if plan.iter().any(is_definition) && self.require_definitions().is_err() {
-            if change.definition.is_required {
-                return Err(LogError::UpgradeNeeded);
-            }
-            plan.retain(|change| !is_definition(change));
-        }
+        let plan = self.catalog.plan(change, self.limits.max_logs)?;
         self.change(&Change::All(plan))
     }
 
@@ -36,8 +26,6 @@ impl Decider {
 
     /// The results of a change, within the leader's limits and the protocols that all members have.
     fn edits_of(&mut self, change: &Change) -> Result<Vec<Edit>, LogError> {
-        self.require_protocol_for(change)?;
-
         Ok(match change {
             Change::Create { name, id, settings, .. } => {
                 let max_logs = self.limits.max_logs;
@@ -45,12 +33,9 @@ impl Decider {
                     Change::Create { name: name.clone(), id: *id, settings: *settings, max_logs };
                 self.catalog.edits_of(&create)?
             }
-            Change::Group(name, change) => {
-                let may_mark = self.require_group_marks().is_ok();
-                if !may_mark && matches!(change, GroupChange::Reset { .. }) {
-                    return Err(LogError::UpgradeNeeded);
-                }
-                self.catalog.edits_of_group(name, change, may_mark)?
+            Change::Use(feature) => {
+                self.require_feature(*feature)?;
+                self.catalog.edits_of(change)?
             }
             Change::Transaction(..) | Change::ForgetAborts(..) => {
                 unreachable!(

@@ -4,7 +4,7 @@
 use super::Decider;
 use crate::cluster::member::outcome::Outcome;
 use crate::log::node::replica::{Command, Extent};
-use crate::log::{Change, Eviction, LogError, Offset, SegmentInfo, StoredFeature};
+use crate::log::{Change, Eviction, LogError, Offset, SegmentInfo};
 use crate::service::{Deletion, LogRef, kept_for_hold};
 
 impl Decider {
@@ -47,10 +47,6 @@ impl Decider {
         before: Offset,
         segments: &[SegmentInfo],
     ) -> Result<Outcome, LogError> {
-        let waiting = "DeleteRecords removes only whole segments";
-        if self.require_feature(StoredFeature::ExactLogStart, waiting).is_err() {
-            return self.trim(log, before, segments);
-        }
         let (name, id) = log;
         let entry = self.catalog.find(name, Some(*id))?.clone();
         self.check_range(*id, before)?;

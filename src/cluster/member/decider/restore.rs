@@ -3,13 +3,12 @@
 use super::Decider;
 use crate::log::copies::restore::{Chunk, CopiedLog, RestoreStep, RestoredLog};
 use crate::log::node::replica::Command;
-use crate::log::{Change, LogError, LogId, LogName, StoredFeature};
+use crate::log::{Change, LogError, LogId, LogName};
 
 impl Decider {
     pub(super) fn restore(&mut self, step: &RestoreStep) -> Result<(), LogError> {
         match step {
             RestoreStep::Begin(logs) => {
-                self.require_feature(step.feature(), "topics can't be restored")?;
                 let plan =
                     self.catalog.plan_staging(&RestoredLog::entries(logs), self.limits.max_logs)?;
                 self.change(&Change::All(plan)).map(drop)
@@ -18,19 +17,7 @@ impl Decider {
             RestoreStep::Publish(logs) => {
                 self.publish(&RestoredLog::change_to_publish(logs), logs, &[])
             }
-            RestoreStep::Swap(swap) => {
-                let waiting =
-                    "a consumer whose restored offset expires jumps to the end of its partition";
-                let stores_ends = self.require_feature(StoredFeature::SwapEnds, waiting).is_ok();
-                let logs = swap.restored();
-                if swap.must_store_ends
-                    && !stores_ends
-                    && !self.catalog.has_published(&RestoredLog::entries(&logs))
-                {
-                    return Err(LogError::UpgradeNeeded);
-                }
-                self.publish(&swap.change(stores_ends), &logs, &swap.live)
-            }
+            RestoreStep::Swap(swap) => self.publish(&swap.change(), &swap.restored(), &swap.live),
             RestoreStep::Cancel(topics) => {
                 self.change(&Change::All(self.catalog.plan_cancellation(topics))).map(drop)
             }

@@ -3,19 +3,16 @@
 use std::path::Path;
 
 use super::*;
-use crate::cluster::peers::peer::Peer;
-use crate::cluster::peers::protocol::{COMPRESSION_PROTOCOL, TRANSACTIONS_PROTOCOL, protocol_of};
 use crate::cluster::raft::tests::alone;
 use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
 use crate::log::producers::Claim;
 use crate::log::{
     Change, Definition, DefinitionChange, LogEntry, LogName, LogSettings, NumberEdit,
-    ProducerEpoch, ProducerStamp, SegmentInfo, SettingsChange, StoredFeature, Successor,
-    TransactionChange, TransactionError, TransactionOutcome,
+    ProducerEpoch, ProducerStamp, SegmentInfo, SettingsChange, Successor, TransactionChange,
+    TransactionError, TransactionOutcome,
 };
 use crate::service::ServiceError;
 use crate::service::{Batch, Producer};
-use crate::wire::peers::NodeInfo;
 
 const TERM: u64 = 3;
 const PRODUCER: ProducerEpoch = ProducerEpoch { id: 5, epoch: 0 };
@@ -234,7 +231,6 @@ fn swap(end: u64) -> Request {
         successors: vec![successor],
         live,
         may_pause: false,
-        must_store_ends: true,
     }))
 }
 
@@ -260,34 +256,6 @@ async fn what_races_a_swap_within_its_round_stops_it_or_is_rejected() {
 }
 
 #[tokio::test]
-async fn a_swap_that_must_store_its_ends_waits_for_a_node_that_cannot() {
-    let dir = tempfile::tempdir().unwrap();
-    let (consensus, links) = alone::start(dir.path()).await;
-    consensus.bootstrap([7, 8].map(|id| (id, Peer::default())).into()).await.unwrap();
-    let mut changes = consensus.changes();
-    while consensus.status().members.len() < 2 {
-        changes.next().await;
-    }
-    let report = |highest_protocol| {
-        links.peer_table.note_gossip(NodeInfo { id: 8, highest_protocol, ..NodeInfo::default() });
-    };
-    let needed = protocol_of(StoredFeature::SwapEnds.since());
-    report(needed - 1);
-
-    let decider = &mut Decider::new(&consensus, (TERM, 1), NodeLimits::default(), 1000);
-    let (name, id) = log();
-    let create = Change::Create { name, id, settings: LogSettings::default(), max_logs: 0 };
-    let begin = RestoreStep::Begin(vec![RestoredLog { entry: staged(), ..RestoredLog::default() }]);
-    for request in [Request::Change(create), Request::Restore(begin)] {
-        let outcome = decider.decide(&request).await;
-        assert!(!matches!(outcome, Outcome::Rejected(_) | Outcome::NotLeader), "{outcome:?}");
-    }
-    assert_eq!(rejection(decider, swap(0)).await.code(), "upgrade_needed");
-    report(needed);
-    assert!(matches!(decider.decide(&swap(0)).await, Outcome::Changed(_)));
-}
-
-#[tokio::test]
 async fn the_timeout_of_an_earlier_term_aborts_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let decider = &mut decider_after(dir.path(), [join()]).await;
@@ -298,27 +266,6 @@ async fn the_timeout_of_an_earlier_term_aborts_nothing() {
     assert_eq!(decider.catalog.open_transactions().count(), 1);
     decider.decide(&timeout(TERM)).await;
     assert_eq!(decider.catalog.open_transactions().count(), 0);
-}
-
-#[tokio::test]
-async fn the_first_id_waits_until_all_members_know_transactions() {
-    let dir = tempfile::tempdir().unwrap();
-    let (consensus, links) = alone::start(dir.path()).await;
-    consensus.bootstrap([7, 8].map(|id| (id, Peer::default())).into()).await.unwrap();
-    let mut changes = consensus.changes();
-    while consensus.status().members.len() < 2 {
-        changes.next().await;
-    }
-    let decider = &mut Decider::new(&consensus, (TERM, 1), NodeLimits::default(), 1000);
-    let report = |highest_protocol| {
-        let gossip = NodeInfo { id: 8, highest_protocol, ..NodeInfo::default() };
-        links.peer_table.note_gossip(gossip);
-    };
-    report(COMPRESSION_PROTOCOL);
-    assert_eq!(rejection(decider, init()).await.code(), "upgrade_needed");
-    assert_eq!(decider.round.commands, []);
-    report(TRANSACTIONS_PROTOCOL);
-    assert!(matches!(decider.decide(&init()).await, Outcome::Producer(Some(PRODUCER))));
 }
 
 #[tokio::test]

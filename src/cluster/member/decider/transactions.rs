@@ -16,15 +16,11 @@ impl Decider {
         change: &TransactionChange,
     ) -> Result<Option<ProducerEpoch>, LogError> {
         let mut change = change.clone();
-        match &mut change {
-            TransactionChange::Init { .. } => self.require_transactions()?,
-            TransactionChange::Join { logs, .. } => {
-                for (name, log, end) in logs {
-                    self.catalog.find(name, Some(*log))?;
-                    *end = self.tail(*log).extent.append_offset;
-                }
+        if let TransactionChange::Join { logs, .. } = &mut change {
+            for (name, log, end) in logs {
+                self.catalog.find(name, Some(*log))?;
+                *end = self.tail(*log).extent.append_offset;
             }
-            _ => {}
         }
 
         for edit in self.catalog.edits_of_transaction(id, &change)? {

@@ -1,22 +1,7 @@
-//! A forwarded request arrives whole, and only at a leader that understands it.
+//! A forwarded request arrives whole.
 
 use super::*;
 use crate::log::LogSettings;
-
-#[test]
-fn settings_about_packing_are_never_forwarded_to_an_older_leader() {
-    let name = LogName::new("orders").expect("a name");
-    let id = LogId(7);
-    let plain = LogSettings::default();
-    let compacted = LogSettings { compact: true, ..plain };
-    for (settings, protocol) in [(plain, WAL_PROTOCOL), (compacted, TOPICS_PROTOCOL)] {
-        let create = Change::Create { name: name.clone(), id, settings, max_logs: 0 };
-        let change = SettingsChange::to(settings);
-        for change in [create, Change::Configure { name: name.clone(), id, change }] {
-            assert_eq!(Request::Change(change).protocol(), protocol);
-        }
-    }
-}
 
 #[test]
 fn every_request_comes_through_whole() {
@@ -71,7 +56,6 @@ fn every_request_comes_through_whole() {
     };
     let change = TransactionChange::Abort { started_us: None, new_producer_id: 5 };
     let others = [append, Request::Transaction { term: None, id: "t".to_owned(), change }];
-    assert!(others.iter().all(|request| request.protocol() == TRANSACTIONS_PROTOCOL));
     for request in changes.map(Request::Change).into_iter().chain(topics).chain(others) {
         let decoded = Request::of_message(request.to_message()).expect("a request");
         assert_eq!(format!("{decoded:?}"), format!("{request:?}"));

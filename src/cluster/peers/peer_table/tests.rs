@@ -8,17 +8,18 @@ fn incarnation(number: u64, id: u64) -> Option<peers::Incarnation> {
 
 /// The gossip of node 7 in its incarnation `number`, when its clock shows `time_us`.
 fn said_at(number: u64, time_us: u64) -> NodeInfo {
-    NodeInfo { id: 7, incarnation: incarnation(number, number), time_us, ..NodeInfo::default() }
+    NodeInfo { id: 7, incarnation: incarnation(number, number), time_us, ..compatible() }
+}
+
+fn compatible() -> NodeInfo {
+    NodeInfo { highest_protocol: *PROTOCOLS.end(), ..NodeInfo::default() }
 }
 
 #[test]
 fn a_node_that_comes_back_with_an_old_disk_is_fenced() {
     let peer_table = PeerTable::default();
-    let started = |number| NodeInfo {
-        id: 7,
-        incarnation: incarnation(number, number),
-        ..NodeInfo::default()
-    };
+    let started =
+        |number| NodeInfo { id: 7, incarnation: incarnation(number, number), ..compatible() };
     peer_table.note_gossip(started(2));
     peer_table.note_gossip(started(3));
     assert_eq!(peer_table.block_reason(7), None);
@@ -30,17 +31,9 @@ fn a_node_that_comes_back_with_an_old_disk_is_fenced() {
 #[test]
 fn a_backup_of_the_last_incarnation_is_an_old_disk_too() {
     let peer_table = PeerTable::default();
-    peer_table.note_gossip(NodeInfo {
-        id: 7,
-        incarnation: incarnation(3, 1),
-        ..NodeInfo::default()
-    });
+    peer_table.note_gossip(NodeInfo { id: 7, incarnation: incarnation(3, 1), ..compatible() });
     // The backup was made during the second incarnation, so it starts as the third one again.
-    peer_table.note_gossip(NodeInfo {
-        id: 7,
-        incarnation: incarnation(3, 2),
-        ..NodeInfo::default()
-    });
+    peer_table.note_gossip(NodeInfo { id: 7, incarnation: incarnation(3, 2), ..compatible() });
     assert_eq!(peer_table.block_reason(7), Some(FenceReason::OldDisk.reason()));
 }
 
@@ -58,7 +51,7 @@ fn a_message_of_an_earlier_incarnation_does_not_count() {
 fn only_a_node_that_says_so_leads() {
     let peer_table = PeerTable::default();
     let within = Duration::from_secs(60);
-    peer_table.note_gossip(NodeInfo { id: 7, ..NodeInfo::default() });
+    peer_table.note_gossip(NodeInfo { id: 7, ..compatible() });
     peer_table.note_response(7);
     assert!(peer_table.is_available(7, within) && !peer_table.has_led(7, within));
     peer_table.follow(7, 2);
@@ -73,14 +66,30 @@ fn an_incompatible_node_is_blocked_until_it_is_upgraded() {
         incarnation: incarnation(number, number),
         lowest_protocol,
         highest_protocol,
-        ..NodeInfo::default()
+        ..compatible()
     };
     peer_table.note_gossip(said(2, 1000, 1001));
     assert_eq!(peer_table.block_reason(7), Some(INCOMPATIBLE));
     assert!(!peer_table.is_available(7, Duration::from_secs(60)));
     assert!(!peer_table.is_fenced(7), "its disk is as good as before");
-    peer_table.note_gossip(said(3, 1, 1001));
+    peer_table.note_gossip(said(3, 1, 11));
+    assert_eq!(peer_table.block_reason(7), Some(INCOMPATIBLE));
+    peer_table.note_gossip(said(4, 1, 12));
     assert_eq!(peer_table.block_reason(7), None);
+}
+
+#[test]
+fn a_remembered_protocol_below_the_lowest_blocks_nothing() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("neighbours.json");
+    let peer_table = PeerTable::default();
+    peer_table.note_gossip(NodeInfo { highest_protocol: 7, ..said_at(1, 0) });
+    peer_table.save(&file);
+
+    let peer_table = PeerTable::default();
+    peer_table.load(&file);
+    assert_eq!(peer_table.block_reason(7), None);
+    assert!(peer_table.speaks(7, 12) && !peer_table.speaks(7, 13));
 }
 
 #[test]
@@ -105,11 +114,8 @@ fn a_late_message_fences_nobody_if_the_clock_was_set_back_meanwhile() {
 #[tokio::test(start_paused = true)]
 async fn a_node_that_speaks_on_beside_its_copy_is_fenced() {
     let peer_table = PeerTable::default();
-    let said = |number| NodeInfo {
-        id: 7,
-        incarnation: incarnation(number, number),
-        ..NodeInfo::default()
-    };
+    let said =
+        |number| NodeInfo { id: 7, incarnation: incarnation(number, number), ..compatible() };
     peer_table.note_gossip(said(3));
     peer_table.note_gossip(said(4));
     peer_table.note_gossip(said(3));
@@ -122,12 +128,8 @@ async fn a_node_that_speaks_on_beside_its_copy_is_fenced() {
 #[test]
 fn a_late_message_fences_nobody_if_the_new_incarnation_is_known_otherwise() {
     let peer_table = PeerTable::default();
-    let said = |time_us| NodeInfo {
-        id: 7,
-        incarnation: incarnation(2, 2),
-        time_us,
-        ..NodeInfo::default()
-    };
+    let said =
+        |time_us| NodeInfo { id: 7, incarnation: incarnation(2, 2), time_us, ..compatible() };
     peer_table.note_gossip(said(100));
     assert!(peer_table.accept_incarnation(7, incarnation(3, 3)), "entries of the new start");
     peer_table.note_gossip(said(200));
@@ -139,12 +141,7 @@ fn two_nodes_with_copies_of_one_disk_are_fenced() {
     let peer_table = PeerTable::default();
     let started = |number, id, address: &str| {
         let peer_address = address.to_owned();
-        NodeInfo {
-            id: 7,
-            incarnation: incarnation(number, id),
-            peer_address,
-            ..NodeInfo::default()
-        }
+        NodeInfo { id: 7, incarnation: incarnation(number, id), peer_address, ..compatible() }
     };
     peer_table.note_gossip(started(2, 1, "a:8401"));
     // A node's address may change with a restart.
@@ -186,21 +183,13 @@ fn what_is_known_of_others_outlasts_a_restart() {
     let file = dir.path().join("neighbours.json");
     let peer_table = PeerTable::default();
     peer_table.acknowledge(7, 5);
-    peer_table.note_gossip(NodeInfo {
-        id: 8,
-        incarnation: incarnation(3, 3),
-        ..NodeInfo::default()
-    });
+    peer_table.note_gossip(NodeInfo { id: 8, incarnation: incarnation(3, 3), ..compatible() });
     peer_table.save(&file);
 
     let peer_table = PeerTable::default();
     peer_table.load(&file);
     assert!(peer_table.note_missing(7, 1, 4));
-    peer_table.note_gossip(NodeInfo {
-        id: 8,
-        incarnation: incarnation(2, 2),
-        ..NodeInfo::default()
-    });
+    peer_table.note_gossip(NodeInfo { id: 8, incarnation: incarnation(2, 2), ..compatible() });
     peer_table.save(&file);
 
     let peer_table = PeerTable::default();
@@ -221,13 +210,13 @@ fn a_follower_must_keep_the_uncommitted_entries_of_its_leader() {
 #[test]
 fn a_protocol_is_forgotten_when_its_node_starts_again() {
     let peer_table = PeerTable::default();
-    peer_table.note_gossip(NodeInfo { highest_protocol: 3, ..said_at(1, 0) });
-    peer_table.follow(7, 3);
-    assert!(peer_table.speaks(7, 3));
+    peer_table.note_gossip(NodeInfo { highest_protocol: 14, ..said_at(1, 0) });
+    peer_table.follow(7, 14);
+    assert!(peer_table.speaks(7, 14));
     assert!(peer_table.accept_incarnation(7, incarnation(2, 2)));
-    assert!(!peer_table.speaks(7, 3), "it may have been rolled back");
-    peer_table.note_gossip(NodeInfo { highest_protocol: 2, ..said_at(2, 1) });
-    assert!(peer_table.speaks(7, 2) && !peer_table.speaks(7, 3));
+    assert!(!peer_table.speaks(7, 14), "it may have been rolled back");
+    peer_table.note_gossip(NodeInfo { highest_protocol: 13, ..said_at(2, 1) });
+    assert!(peer_table.speaks(7, 13) && !peer_table.speaks(7, 14));
 }
 
 #[test]
@@ -235,24 +224,24 @@ fn the_release_of_a_node_that_is_down_outlasts_a_restart() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("neighbours.json");
     let peer_table = PeerTable::default();
-    let version = "0.1.2".to_owned();
-    peer_table.note_gossip(NodeInfo { highest_protocol: 3, version, ..said_at(1, 0) });
+    let version = "0.2.0".to_owned();
+    peer_table.note_gossip(NodeInfo { highest_protocol: 14, version, ..said_at(1, 0) });
     peer_table.save(&file);
 
     let peer_table = PeerTable::default();
     peer_table.load(&file);
-    assert!(!peer_table.speaks(7, 3), "no other node has had a chance to object");
+    assert!(!peer_table.speaks(7, 14), "no other node has had a chance to object");
     let other_says = |highest_protocol| {
         let report = PeerReport { id: 7, highest_protocol, ..PeerReport::default() };
         peer_table.note_gossip(NodeInfo { id: 8, reports: vec![report], ..said_at(1, 0) });
     };
-    other_says(2);
-    assert!(!peer_table.speaks(7, 3), "it was rolled back while this node was down");
-    other_says(3);
-    assert!(peer_table.speaks(7, 3) && !peer_table.speaks(7, 4));
-    assert_eq!(peer_table.get(7).expect("the peer").release.version, "0.1.2");
+    other_says(13);
+    assert!(!peer_table.speaks(7, 14), "it was rolled back while this node was down");
+    other_says(14);
+    assert!(peer_table.speaks(7, 14) && !peer_table.speaks(7, 15));
+    assert_eq!(peer_table.get(7).expect("the peer").release.version, "0.2.0");
     assert!(peer_table.accept_incarnation(7, incarnation(2, 2)));
-    assert!(!peer_table.speaks(7, 3), "it may have been rolled back");
+    assert!(!peer_table.speaks(7, 14), "it may have been rolled back");
 }
 
 #[test]
@@ -263,7 +252,7 @@ fn the_file_of_version_0_1_2_has_no_releases() {
     std::fs::write(&file, old).expect("a file");
     let peer_table = PeerTable::default();
     peer_table.load(&file);
-    assert!(peer_table.note_missing(7, 1, 4) && !peer_table.speaks(7, 2));
+    assert!(peer_table.note_missing(7, 1, 4) && !peer_table.speaks(7, 13));
 }
 
 #[tokio::test(start_paused = true)]

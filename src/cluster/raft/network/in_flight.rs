@@ -110,7 +110,21 @@ impl InFlightRequests {
 mod tests {
     use super::*;
     use crate::cluster::raft::types::log_id;
+    use crate::log::LogId;
+    use crate::log::node::replica::{Command, EntryKind, Round, compress_round};
     use crate::log::node::wal::EntryId;
+
+    #[test]
+    fn the_cache_and_flow_control_count_a_round_without_compression() {
+        let commands = vec![(LogId::default(), Command::Append(vec![7; 100_000].into()))];
+        let plain = Round { id: 2, after: 1, commands }.encode();
+        let compressed = compress_round(&plain).expect("it shrinks");
+        for round in [compressed, plain.clone()] {
+            let payload = EntryPayload::Normal(Data::Entry(EntryKind::Round, round.into()));
+            let entry = openraft::Entry { log_id: log_id(EntryId { index: 5, term: 1 }), payload };
+            assert_eq!(n_bytes(&entry), plain.len());
+        }
+    }
 
     fn sent(indexes: (u64, u64), n_bytes: usize) -> SentRange {
         let id = |index| Some(log_id(EntryId { index, term: 1 }));

@@ -16,10 +16,9 @@ use crate::cluster::peers::channels::{Channels, Lane};
 use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::PeerTable;
-use crate::cluster::peers::protocol::{PROTOCOLS, WAL_PROTOCOL};
+use crate::cluster::peers::protocol::PROTOCOLS;
 use crate::cluster::raft::messages;
 use crate::cluster::raft::types::Types;
-use crate::log::LogId;
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, Incarnation, Route};
@@ -64,13 +63,6 @@ impl Links {
             highest_protocol: self.peer_table.own_protocol(),
         }
     }
-
-    /// The route of a call about a log. An older node would take a named one for the default log.
-    pub(crate) fn route_about(&self, log: LogId, to: u64) -> Route {
-        let lowest_protocol =
-            if log == LogId::default() { *PROTOCOLS.start() } else { WAL_PROTOCOL };
-        Route { lowest_protocol, ..self.route(to) }
-    }
 }
 
 /// The link to one peer.
@@ -88,9 +80,8 @@ impl Link {
         self.links.to(self.to, &self.peer, lane).map_err(unreachable)
     }
 
-    /// The route of a Raft call. Older nodes reject it, so this node leads only with a quorum of upgraded ones.
     pub(crate) fn route(&self) -> Route {
-        Route { lowest_protocol: WAL_PROTOCOL, ..self.links.route(self.to) }
+        self.links.route(self.to)
     }
 
     pub(crate) async fn request_vote(
@@ -160,21 +151,4 @@ pub(crate) async fn with_timeout<T>(
     let responded = timeout(within, call).await;
     let late = || Status::deadline_exceeded(format!("no response within {within:?}"));
     responded.map_err(|_| late())?.map(Response::into_inner)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cluster::raft::tests::alone;
-
-    /// A node of protocol 1 would store a round as a blank entry. It rejects a call by its lowest protocol.
-    #[tokio::test]
-    async fn an_old_node_accepts_no_raft_call_but_all_others() {
-        let dir = tempfile::tempdir().expect("a directory");
-        let (_consensus, links) = alone::start(dir.path()).await;
-        assert_eq!(links.route(2).lowest_protocol, 1);
-        let peer = Peer { name: "old".to_owned(), address: "127.0.0.1:1".to_owned() };
-        let link = Link { links, to: 2, peer, lane: Lane::Entries };
-        assert!(link.route().lowest_protocol > 1, "it LEADS an old node");
-    }
 }

@@ -3,7 +3,6 @@
 //! - `rpc`: the traits of openraft; sends heartbeats, votes and snapshots
 //! - `links`: addresses, and the fencing checks on responses
 //! - `replication_stream`, `in_flight`: pipelined replication
-//! - `older_peers`: decompresses rounds for a peer that may be too old for them
 //! - `check_quorum`: pauses the heartbeats of a leader without a quorum
 //! - `entry_fetch`: fetches entries that are damaged here
 
@@ -11,6 +10,5 @@ pub(super) mod check_quorum;
 pub(super) mod entry_fetch;
 pub(super) mod in_flight;
 pub(super) mod links;
-mod older_peers;
 pub(super) mod replication_stream;
 pub(super) mod rpc;

@@ -15,6 +15,7 @@ use super::in_flight::{InFlightRequests, SentRange};
 use super::links::{ENTRIES_TIMEOUT, Link, unreachable, with_timeout};
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
+use crate::cluster::raft::messages;
 use crate::cluster::raft::types::{Data, Types};
 use crate::wire::peers;
 
@@ -91,7 +92,7 @@ where
                     response => return Some(self.take(response)),
                 },
                 request = self.requests.next(), if sends_more => match request {
-                    Some(request) => if let Err(status) = self.send(request).await {
+                    Some(request) => if let Err(status) = self.send(request) {
                         return Some(Err(unreachable(status).into()));
                     },
                     None => self.is_complete = true,
@@ -107,7 +108,7 @@ where
         None
     }
 
-    async fn send(&mut self, mut request: AppendEntriesRequest<Types>) -> Result<(), Status> {
+    fn send(&mut self, mut request: AppendEntriesRequest<Types>) -> Result<(), Status> {
         if self.link.links.quorum.is_stepping_down() {
             return Err(Status::unavailable("this leader steps down"));
         }
@@ -119,7 +120,8 @@ where
             self.is_complete = true;
         }
         self.in_flight.add(SentRange::of(&request));
-        let message = self.link.message_of(request).await?;
+        let causes = &self.link.links.peer_table.leader_causes;
+        let message = messages::from_append(request, self.link.route(), causes)?;
         // If the stream has ended, its responses say why.
         let _ = self.messages.send(message);
         Ok(())

@@ -16,11 +16,6 @@ use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::members::{GENERATION_FLOOR, StoredGroup};
 
 impl Catalog {
-    /// Whether any cursor is marked as a group's.
-    pub(crate) fn has_group_cursors(&self) -> bool {
-        !self.marks.is_empty()
-    }
-
     pub(crate) fn has_members(&self, group: &str) -> bool {
         self.groups.contains_key(group) && group != GENERATION_FLOOR
     }
@@ -139,16 +134,15 @@ impl Catalog {
         self.edits_of(&Change::SetGroup(group.to_owned(), Some(Arc::clone(state))))
     }
 
-    /// The results of a change of a group. Only `may_mark` allows new marks.
-    pub(crate) fn edits_of_group(
+    /// The results of a change of a group.
+    pub(super) fn edits_of_group(
         &self,
         group: &str,
         change: &GroupChange,
-        may_mark: bool,
     ) -> Result<Vec<Edit>, CatalogError> {
         GroupChange::check_name(group)?;
         let updates = self.updates_of(group, change)?;
-        let marks = may_mark && !matches!(change, GroupChange::Vacate);
+        let marks = !matches!(change, GroupChange::Vacate);
         let mut edits = self.edits_of_updates(group, updates, marks)?;
         if let GroupChange::Commit { updates, .. } = change {
             edits.extend(self.supersede_pending(group, updates));

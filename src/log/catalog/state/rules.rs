@@ -29,7 +29,7 @@ impl Catalog {
         let edit = match change {
             Change::All(changes) => return self.edits_of_all(changes),
             Change::SetCursors(updates) => return self.edits_of_cursors(updates),
-            Change::Group(name, change) => return self.edits_of_group(name, change, true),
+            Change::Group(name, change) => return self.edits_of_group(name, change),
             Change::Transaction(id, change) => return self.edits_of_transaction(id, change),
             Change::Create { name, id, settings, max_logs } => {
                 self.check_create(name, settings, *max_logs)?;

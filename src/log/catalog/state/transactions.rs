@@ -40,11 +40,6 @@ impl Catalog {
         self.transactions.idle_before(before_us)
     }
 
-    /// Whether there is a transactional id, or a log that has ever joined a transaction.
-    pub(crate) fn has_transactions(&self) -> bool {
-        self.n_transactional_ids() > 0 || self.logs().any(|log| !log.numbers.is_unused())
-    }
-
     /// The state of an id, unless the producer isn't its current instance.
     pub(crate) fn check_producer(
         &self,

@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::chunk::MAX_END;
 use crate::log::base::format::message::{MessageReader, MessageWriter};
 use crate::log::base::types::{CatalogError, LogError, Offset};
-use crate::log::catalog::{Change, CursorUpdate, GroupChange, LogEntry, StoredFeature, codec};
+use crate::log::catalog::{Change, CursorUpdate, GroupChange, LogEntry, codec};
 
 /// The longest string that Kafka's protocol can carry.
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;
@@ -24,15 +24,6 @@ pub(crate) struct RestoredLog {
 }
 
 impl RestoredLog {
-    /// The newest feature that staging these logs stores.
-    pub(crate) fn feature(logs: &[RestoredLog]) -> StoredFeature {
-        if logs.iter().any(|log| log.entry.is_replacement) {
-            StoredFeature::Replacements
-        } else {
-            StoredFeature::StagedLogs
-        }
-    }
-
     pub(crate) fn encode_entry(entry: &LogEntry) -> Vec<u8> {
         let mut message = MessageWriter::default();
         codec::write_log(&mut message, entry);

@@ -4,7 +4,6 @@ use super::chunk::Chunk;
 use super::restored_log::RestoredLog;
 use super::swap::Swap;
 use crate::log::base::types::{LogId, LogName};
-use crate::log::catalog::StoredFeature;
 
 /// One request of a restore.
 #[derive(Debug)]
@@ -21,16 +20,5 @@ impl RestoreStep {
     /// Whether the step takes disk space. The others may be what frees some.
     pub(crate) const fn needs_space(&self) -> bool {
         matches!(self, RestoreStep::Begin(_) | RestoreStep::Append(..))
-    }
-
-    /// The newest feature that the step stores.
-    pub(crate) fn feature(&self) -> StoredFeature {
-        match self {
-            RestoreStep::Begin(logs) => RestoredLog::feature(logs),
-            RestoreStep::Swap(_) => StoredFeature::Replacements,
-            RestoreStep::Append(..) | RestoreStep::Publish(_) | RestoreStep::Cancel(_) => {
-                StoredFeature::StagedLogs
-            }
-        }
     }
 }

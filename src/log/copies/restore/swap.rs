@@ -17,8 +17,6 @@ pub(crate) struct Swap {
     pub(crate) live: Vec<CopiedLog>,
     /// Whether appends are paused if only the ends of the live logs have moved.
     pub(crate) may_pause: bool,
-    /// Whether the swap fails if the server can't store the new logs' ends.
-    pub(crate) must_store_ends: bool,
 }
 
 /// A live log as it was copied.
@@ -43,11 +41,11 @@ impl Swap {
         self.successors.iter().map(restored).collect()
     }
 
-    /// The server `stores_ends` unless an older release has to be able to read its catalog.
-    pub(crate) fn change(&self, stores_ends: bool) -> Change {
+    /// The change of the catalog, which also stores where the new logs end.
+    pub(crate) fn change(&self) -> Change {
         let mut successors = self.successors.clone();
         for log in &mut successors {
-            log.entry.swap_end = if stores_ends { log.offsets.end } else { Offset(0) };
+            log.entry.swap_end = log.offsets.end;
         }
         let live = self.live.iter().map(|log| log.entry.clone()).collect();
         Change::Replace { successors, live }

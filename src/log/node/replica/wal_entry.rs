@@ -48,7 +48,7 @@ pub(crate) struct WalEntry<'a> {
 #[derive(Debug)]
 pub(in crate::log) struct PlainEntry<'a> {
     kind: EntryKind,
-    bytes: Cow<'a, [u8]>,
+    pub(in crate::log) bytes: Cow<'a, [u8]>,
 }
 
 impl<'a> WalEntry<'a> {
@@ -82,10 +82,6 @@ impl<'a> WalEntry<'a> {
     /// A malformed round counts as one without compression here. The applier reports it.
     fn compressed(self) -> Option<CompressedRound<'a>> {
         CompressedRound::decode(self.bytes).ok()?.filter(|_| self.kind == EntryKind::Round)
-    }
-
-    pub(crate) fn is_compressed(self) -> bool {
-        self.compressed().is_some()
     }
 
     /// The bytes that compression has saved.
@@ -133,11 +129,6 @@ impl<'a> WalEntry<'a> {
         let decompressed = compressed.map(CompressedRound::decompress).transpose()?;
         let bytes = decompressed.map_or(Cow::Borrowed(self.bytes), Cow::Owned);
         Ok(PlainEntry { kind: self.kind, bytes })
-    }
-
-    /// The entry's bytes without compression. `None` if they are damaged.
-    pub(crate) fn decompress(self) -> Option<Vec<u8>> {
-        Some(self.to_plain().ok()?.bytes.into_owned())
     }
 }
 

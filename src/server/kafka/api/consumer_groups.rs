@@ -15,7 +15,6 @@ use crate::server::kafka::groups::assignors::{RANGE, UNIFORM};
 use crate::server::kafka::groups::consumer::{DescribedMember, Description, Heartbeat};
 use crate::server::kafka::groups::partitions::{TopicNames, by_topic};
 use crate::server::kafka::groups::state::{Progress, Reply};
-use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{ConsumerHeartbeat, GroupsToDescribe};
 use crate::wire::kafka::writer::Writer;
@@ -75,7 +74,7 @@ pub(super) async fn heartbeat(
 }
 
 async fn send(call: &Call<'_>, group: &str, request: ConsumerHeartbeat) -> Result<Reply, Failure> {
-    check(call, &request)?;
+    check(&request)?;
     call.check_group(group, Need::UseGroup)?;
     let ConsumerHeartbeat { member, epoch, rebalance_timeout_ms, .. } = request;
 
@@ -116,17 +115,8 @@ async fn send(call: &Call<'_>, group: &str, request: ConsumerHeartbeat) -> Resul
     ask(call, group, send).await
 }
 
-fn check(call: &Call<'_>, request: &ConsumerHeartbeat) -> Result<(), Failure> {
+fn check(request: &ConsumerHeartbeat) -> Result<(), Failure> {
     let is_join = request.epoch == ConsumerHeartbeat::JOIN;
-    // Members that have joined before an older node appeared may still commit and leave in order.
-    if is_join
-        && ApiKey::ConsumerGroupHeartbeat.versions_in(call.broker.offered_protocol()).is_none()
-    {
-        return Err(code::UNSUPPORTED_VERSION.because(
-            "group.protocol=consumer needs proglog 0.1.5 on all servers, without --compatible-with: \
-             until then, set group.protocol=classic in the client",
-        ));
-    }
     if request.assignor.as_deref().is_some_and(|name| ![UNIFORM, RANGE].contains(&name)) {
         return Err(code::UNSUPPORTED_ASSIGNOR.into());
     }

@@ -61,7 +61,7 @@ pub(super) async fn describe(
     // A single response without a node makes librdkafka drop its connection to it. But it keeps that node as a group's
     // coordinator, and then waits for it for good: https://github.com/confluentinc/librdkafka/issues/5511
     if call.forgets_brokers {
-        nodes.include_unavailable(&catalog);
+        nodes.include_unavailable();
     }
     let leader = nodes.leader.unwrap_or(-1);
     let partition_error =
@@ -196,11 +196,6 @@ fn check_key<'a>(
     const TRANSACTION: i8 = 1;
     match key_type {
         GROUP => (Resource::Group(key), call.check_group(key, Need::SeeGroup)),
-        // An older node must not be named, because it would reject the producer for good.
-        TRANSACTION if !call.broker.offers_transactions() => {
-            let reason = "transactions need a newer version of proglog on all nodes: upgrade them";
-            (Resource::TransactionalId(key), Err(code::COORDINATOR_NOT_AVAILABLE.because(reason)))
-        }
         TRANSACTION => (
             Resource::TransactionalId(key),
             call.check_transactional_id(key, Need::FindTransaction),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::log::{Catalog, Release, extend_checksum};
+use crate::log::extend_checksum;
 use crate::server::kafka::call::Call;
 use crate::service::kafka_settings::topic_settings::TopicSettings;
 use crate::wire::kafka::writer::Writer;
@@ -23,8 +23,6 @@ pub(super) struct Nodes {
     pub(super) addresses: BTreeMap<i32, String>,
     /// The members that have failed or stopped.
     unavailable: BTreeSet<i32>,
-    /// Whether a member runs a release whose followers reject OffsetFetch, as all before 0.1.7 do.
-    has_older_member: bool,
     /// The leader's id. `None` if there is no leader, or if it has no address for this client.
     pub(super) leader: Option<i32>,
     pub(super) voters: BTreeSet<i32>,
@@ -43,7 +41,6 @@ impl Nodes {
                 ids: [STANDALONE_ID].into(),
                 addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),
                 unavailable: BTreeSet::new(),
-                has_older_member: false,
                 leader: Some(STANDALONE_ID),
                 voters: [STANDALONE_ID].into(),
                 available_voters: [STANDALONE_ID].into(),
@@ -67,7 +64,6 @@ impl Nodes {
             }
 
             nodes.ids.insert(id);
-            nodes.has_older_member |= (1..Release::V0_1_7.protocol()).contains(&broker.protocol);
             nodes.voters.extend(broker.is_voter.then_some(id));
             nodes.available_voters.extend((broker.is_voter && broker.is_available).then_some(id));
         }
@@ -76,11 +72,7 @@ impl Nodes {
 
     /// Lets [`Nodes::write_all`] list the unavailable members, too, but with a follower's address. An admin client asks
     /// each listed node for its groups. It would wait for a failed one, and get all groups twice from the leader.
-    pub(super) fn include_unavailable(&mut self, catalog: &Catalog) {
-        // An older follower would crash the admin client that otherwise only stalls. Only transactions are worth that.
-        if self.unavailable.is_empty() || (self.has_older_member && !catalog.has_transactions()) {
-            return;
-        }
+    pub(super) fn include_unavailable(&mut self) {
         let stand_in = self.addresses.iter().min_by_key(|(id, _)| self.leader == Some(**id));
         let Some(address) = stand_in.map(|(_, address)| address.clone()) else { return };
         self.addresses.extend(self.unavailable.iter().map(|id| (*id, address.clone())));
@@ -125,7 +117,6 @@ impl Nodes {
             quorum: self.quorum(),
             max_timestamp_ahead: call.broker.max_timestamp_ahead(),
             max_record_bytes: backend.limits().max_record_bytes,
-            has_older_nodes: call.broker.has_older_nodes(),
             evicts: backend
                 .table()
                 .bucket()

@@ -5,9 +5,8 @@
 //! compressed. An uncompressed one is stored that way if it has enough bytes and records, and its topic has no
 //! codec and isn't compacted.
 //!
-//! In both cases, the topic must not have `LogAppendTime`, and all nodes must be able to read the batch. It has to stay
-//! within the limits of the format, and each record needs a timestamp that is at most an hour ahead, and no reserved
-//! header.
+//! In both cases, the topic must not have `LogAppendTime`. The batch has to stay within the limits of the format, and
+//! each record needs a timestamp that is at most an hour ahead, and no reserved header.
 
 use crate::log::{
     BatchKind, Change, LogName, MAX_CREATED_BYTES, MIN_UNCOMPRESSED_BATCH_BYTES, StorableRecords,
@@ -36,9 +35,8 @@ pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
         None if compression.follows_producers => StoredCodecs::All,
         None => return StoredCodecs::None,
     };
-    let may_store = call.broker.topics.compresses_fetches
-        && !first.definition.time_rules().is_append_time
-        && backend.may_store(StoredFeature::CompressedBatches);
+    let may_store =
+        call.broker.topics.compresses_fetches && !first.definition.time_rules().is_append_time;
     if may_store { codecs } else { StoredCodecs::None }
 }
 
@@ -81,12 +79,11 @@ pub(super) fn fits(
     let max_content_bytes = max_record_bytes.saturating_sub(MAX_CREATED_BYTES);
     records.check_append(log.append_offset(), max_content_bytes).is_ok()
         && TopicRules { requires_keys, times, stores_batches: true }.may_store(records, now_us())
-        // An append that is about to be rejected must not end the rollback.
+        // An append that is about to be rejected must not leave a mark in the catalog.
         && log.info().refusal.is_none()
 }
 
-/// Makes the catalog say durably that logs have stored batches of this kind, which ends the rollback to releases that
-/// can't read them. Returns `false` if it can't say so yet.
+/// Makes the catalog say durably that logs have stored batches of this kind. Returns `false` if it can't say so yet.
 pub(super) async fn enable(call: &Call<'_>, kind: BatchKind) -> bool {
     let backend = &call.set.backend;
     let feature = StoredFeature::of_batch(kind);

@@ -6,13 +6,12 @@ use super::nodes::Nodes;
 use super::replicas;
 use super::topic_ids::{TopicIds, topic_id};
 use crate::log::{
-    Definition, DefinitionChange, LogError, LogName, LogSettings, MAX_PARTITIONS, SettingsChange,
+    Definition, DefinitionChange, LogName, LogSettings, MAX_PARTITIONS, SettingsChange,
     TopicAction, TopicChange,
 };
 use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource, partitions};
 use crate::server::kafka::failure::of_controller;
-use crate::service::UPGRADE_NEEDED;
 use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::repeated;
@@ -157,23 +156,13 @@ pub(super) async fn apply(
     change: TopicChange,
     validate_only: bool,
 ) -> Result<(), Failure> {
-    let is_required = change.definition.is_required;
-    let changed = if !validate_only {
-        call.actor().record(Event::of_topic_change(&change), call.set.change_topic(change)).await
-    } else if is_required && call.broker.has_older_nodes() {
-        Err(LogError::UpgradeNeeded.into())
-    } else {
+    let changed = if validate_only {
         let catalog = call.catalog().await.map_err(of_controller)?;
         call.set.check_topic_change(&catalog, &change)
+    } else {
+        call.actor().record(Event::of_topic_change(&change), call.set.change_topic(change)).await
     };
-    changed.map_err(|error| match error.code() {
-        // After any of the controller's codes, the client would retry until it times out.
-        UPGRADE_NEEDED if is_required => code::INVALID_CONFIG.because(format!(
-            "a topic's own rules for timestamps, and reassignments, need proglog 0.1.3 on all nodes; {}",
-            error.hint()
-        )),
-        _ => of_controller(error),
-    })
+    changed.map_err(of_controller)
 }
 
 /// Serves DeleteTopics. A log's cursors are deleted with it, so a topic that is created again has no offsets.

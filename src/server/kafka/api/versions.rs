@@ -27,13 +27,8 @@ pub(in crate::server::kafka) fn versions(
         ApiKey::ALL.iter().filter(|api| admission.has_stored_access() || !needs_stored_access(api));
     let mut offered =
         Vec::from_iter(apis.filter_map(|api| Some((api.number(), api.versions_in(protocol)?))));
-    // With `group.protocol=consumer`, librdkafka waits silently for a broker that lists this API, but fails when its
-    // request is rejected. No other client may see the API before it works: franz-go can choose its protocol by it.
-    let heartbeat = ApiKey::ConsumerGroupHeartbeat;
-    if heartbeat.versions_in(protocol).is_none() && software.is_librdkafka() {
-        offered.push((heartbeat.number(), heartbeat.versions()));
-    }
-    // librdkafka's share consumer waits silently, too, and none of its other requests tells what it is.
+    // librdkafka's share consumer waits silently for a broker that lists this API, but fails when its request is
+    // rejected. None of its other requests tells what it is.
     if software.is_librdkafka() {
         offered.push((SHARE_GROUP_HEARTBEAT, 1..=1));
     }

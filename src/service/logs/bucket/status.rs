@@ -2,7 +2,6 @@
 
 use super::cut::Cut;
 use super::served::{Progress, ServedBucket};
-use crate::log::LogError;
 use crate::log::copies::bucket::{Manifest, Root};
 use crate::service::ServiceError;
 use crate::text::bucket_status::BucketStatus;
@@ -90,12 +89,7 @@ impl<'a> Reporter<'a> {
             self.cycle_problem = None;
             return;
         }
-        let problem = match error {
-            ServiceError::Failed(LogError::UpgradeNeeded) => {
-                "the bucket is used once all nodes are upgraded".to_owned()
-            }
-            _ => error.to_string(),
-        };
+        let problem = error.to_string();
         if self.cycle_problem.as_ref() != Some(&problem) {
             tracing::error!("the backup has stopped: {problem}");
         }

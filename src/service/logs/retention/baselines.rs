@@ -1,9 +1,9 @@
 //! Keeps the catalog's baselines, and its note of the records that wait for the packer. Storing the baselines makes all
-//! further packs have counts, and rules out a rollback to version 0.1.4.
+//! further packs have counts.
 //!
 //! 1. As long as the catalog has no baselines, each leader takes its own at the start of its term, and keeps them in
 //!    memory. Only a log with records that an older version has packed gets one, and its limit is then a legacy one.
-//! 2. Once all members can read counts and some log needs them, the leader stores the baselines. If packs may have been
+//! 2. Once some log needs counts, the leader stores the baselines. If packs may have been
 //!    written without counts since the start of the term, it first takes the baselines again.
 //! 3. From then on, it stores each change of a legacy limit, and of what the records of a log wait for.
 //!
@@ -82,7 +82,7 @@ impl BaselineKeeper {
         let needs_counts = catalog.uses(StoredFeature::UncompressedBatches)
             || !baselines.is_empty()
             || self.needs_counts(table, catalog);
-        if needs_counts && table.may_write_formats_of(StoredFeature::Counts.since()) {
+        if needs_counts {
             let legacy_limit = |log: &LogEntry| baselines.get(log.id)?.legacy_limit;
             let first =
                 if self.is_late { take(table, catalog, legacy_limit) } else { baselines.clone() };

@@ -14,7 +14,7 @@ use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
-    ProducerEpoch, StoredFeature, TopicChange, TransactionChange,
+    ProducerEpoch, TopicChange, TransactionChange,
 };
 use crate::service::standalone::local::slot::Slot;
 use crate::service::standalone::local::storage::{Storage, blocking};
@@ -265,11 +265,7 @@ impl Backend for Direct {
     fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset> {
         Box::pin(async move {
             let slot = self.slot(&log.0, log.1).await?;
-            if self.may_store(StoredFeature::ExactLogStart) {
-                self.with_slots(move |_| slot.delete_records(before)).await
-            } else {
-                self.with_slots(move |_| slot.trim(before)).await
-            }
+            self.with_slots(move |_| slot.delete_records(before)).await
         })
     }
 

@@ -54,7 +54,8 @@ impl extended::ReplaceTopicsRequest {
             logs: logs.collect(),
             live: live.collect(),
             may_pause: swap.may_pause,
-            must_guard_clients: swap.must_store_ends,
+            // A leader of version 0.1.9 may otherwise swap without storing the new logs' ends.
+            must_guard_clients: true,
         }
     }
 
@@ -77,12 +78,7 @@ impl extended::ReplaceTopicsRequest {
                 last_tag: log.last_tag,
             });
         }
-        Ok(Swap {
-            successors: successors.collect(),
-            live,
-            may_pause: self.may_pause,
-            must_store_ends: self.must_guard_clients,
-        })
+        Ok(Swap { successors: successors.collect(), live, may_pause: self.may_pause })
     }
 }
 

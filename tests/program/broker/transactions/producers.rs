@@ -248,14 +248,6 @@ fn after_a_timeout_a_producer_that_aborts_commits_only_its_next_transaction() {
 }
 
 #[test]
-fn after_a_timeout_a_producer_stays_fenced_while_a_rollback_is_kept_possible() {
-    let broker = Broker::start_with(&["--compatible-with=0.1.4"]);
-    let mut producer = timed_out(&broker);
-    assert_eq!((errors_of(&mut producer), producer.abort()), (FENCED, Err(code::PRODUCER_FENCED)));
-    assert_eq!(renew(broker.connect(), producer.producer), Err(code::PRODUCER_FENCED));
-}
-
-#[test]
 fn after_a_timeout_a_successor_fences_the_producer_for_good() {
     let broker = Broker::start();
     let mut zombie = timed_out(&broker);

@@ -1,1 +1,1 @@
-compatibleWith: "0.1.8"
+compatibleWith: "0.1.9"

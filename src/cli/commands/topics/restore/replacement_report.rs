@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use serde_json::{Value, json};
 
-use super::groups::{name_groups, warn_of_retention};
+use super::groups::name_groups;
 use super::report::{Report, describe_topic, print_settings};
 use super::schema_imports;
 use crate::backup::restore::{MissingSchema, Replacement, Topic};
@@ -31,7 +31,6 @@ pub(super) fn print(
     let mut document =
         report.document(&Vec::from_iter(replaced.iter().map(|it| to_json(it, groups))));
     document["unchanged_topics"] = unchanged.iter().map(|it| it.name.as_str()).collect();
-    document["ends_rollback_to"] = json!(ended_rollback(run));
     schema_imports::add_to(&mut document, missing);
     document["compacted_records"] = json!({});
     for topic in replaced.iter().chain(unchanged).filter(|it| it.n_superseded > 0) {
@@ -103,11 +102,6 @@ fn describe_incomplete(
         .then(|| format!("stays as it is: it lacks only {}", lacking.join(", and ")))
 }
 
-/// The newest release to which the server can roll back before this run, but not after it.
-pub(super) fn ended_rollback<'a>(run: &'a Replacement<'_>) -> Option<&'a str> {
-    if run.topics.is_empty() { None } else { run.plan.as_ref()?.ends_rollback_to() }
-}
-
 /// Fails if a topic has damage that the backup can't mend.
 pub(super) fn check_sound(run: Replacement<'_>) -> Result<(), Failure> {
     let damaged = run.unchanged.into_iter().find_map(|topic| Some((topic.name, topic.damage?)));
@@ -122,8 +116,6 @@ pub(super) fn check_sound(run: Replacement<'_>) -> Result<(), Failure> {
 
 /// Warns of the records that are in neither place, and names the clients that need attention.
 pub(super) fn warn(run: &Replacement<'_>) {
-    let may_jump =
-        run.plan.as_ref().is_some_and(|plan| plan.loses_records() && !plan.guards_clients());
     for topic in &run.topics {
         warn_of_missing(topic);
         warn_of_partitions(topic);
@@ -143,9 +135,6 @@ pub(super) fn warn(run: &Replacement<'_>) {
                  moves a group back to the restored ones",
                 topic.name
             );
-        }
-        if may_jump {
-            warn_of_retention(entries.iter().zip(successors.iter().map(|log| log.first_live)));
         }
     }
 }

@@ -37,20 +37,6 @@ fn a_catalog_with_a_group_is_read_and_written_as_ever() {
 }
 
 #[test]
-fn a_commit_beside_older_nodes_marks_nothing() {
-    let second = LogName::new("orders~1").expect("a name");
-    let update = Some(CursorUpdate::new(GROUP, Offset(1)));
-    let commit =
-        GroupChange::Commit { updates: vec![(second, LogId(0xA2), update)], needs_members: true };
-    let mut catalog = catalog();
-    for may_mark in [false, true] {
-        let edits = catalog.edits_of_group(GROUP, &commit, may_mark).expect("committed");
-        edits.into_iter().for_each(|edit| catalog.put(edit));
-        assert_eq!(marks(&catalog), [true, may_mark]);
-    }
-}
-
-#[test]
 fn a_commit_that_a_forced_reset_has_overtaken_moves_nothing() {
     let second = LogName::new("orders~1").expect("a name");
     let offsets = vec![(second.clone(), LogId(0xA2), Offset(0))];
@@ -95,7 +81,7 @@ fn a_foreign_cursor_is_read_and_written_as_ever_and_is_remembered_when_it_is_gon
     assert_eq!(catalog.offsets_of_group(GROUP).count(), 0);
     catalog.remove_cursor(&LogName::new("orders").expect("a name"), GROUP);
     let rewritten = replay(&encode(&catalog).expect("bytes")).expect("a catalog").catalog;
-    assert_eq!(rewritten.rollback_obstacles(crate::log::Release::V0_1_3).len(), 1);
+    assert!(rewritten.uses(crate::log::StoredFeature::ForeignCursors));
 }
 
 #[test]

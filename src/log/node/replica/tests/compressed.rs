@@ -44,7 +44,7 @@ fn a_compressed_round_is_written_and_read_as_ever() {
     let history = history(1);
     let plain = &history.rounds[0];
     assert_eq!(compress_round(plain).unwrap()[..23], golden[..23]);
-    assert_eq!(entry(&golden).decompress().as_ref(), Some(plain));
+    assert_eq!(entry(&golden).to_plain().unwrap().bytes, &plain[..]);
     assert_eq!(entry(&golden).growth().frame_bytes, plain.len() as u64);
     let replica = node::create(&MemoryDisk::new(true));
     receive_round(&replica, &golden).unwrap();

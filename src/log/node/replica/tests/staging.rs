@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::log::base::types::{LogId, LogName, Offset};
 use crate::log::catalog::{
-    Catalog, Checkpoint, Cursor, Edit, LogEntry, LogSettings, Release, StoredLog, codec, tail,
+    Catalog, Checkpoint, Cursor, Edit, LogEntry, LogSettings, StoredFeature, StoredLog, codec, tail,
 };
 use crate::log::copies::restore::ChunkHead;
 use crate::log::node::replica::{Command, Round};
@@ -112,7 +112,7 @@ fn the_end_of_a_swap_is_written_and_read_as_ever() {
     checkpoint.logs.insert(LogId(1), StoredLog::empty_at(Offset(7)));
     assert_golden("checkpoint-with-swap-end", &checkpoint.encode().unwrap());
     assert_eq!(Checkpoint::decode(&checkpoint.encode().unwrap()), Some(checkpoint));
-    assert_eq!(catalog.for_backup().rollback_obstacles(Release::V0_1_7), [""; 0]);
+    assert!(!catalog.for_backup().uses(StoredFeature::SwapEnds));
 
     let edit = Edit::ForgetSwap(name.clone());
     let mut round = Round::default();
@@ -124,9 +124,5 @@ fn the_end_of_a_swap_is_written_and_read_as_ever() {
     assert_golden("catalog-with-swap-end", &file);
     let replayed = tail::replay(&file).unwrap().catalog;
     assert_eq!(replayed.get(&name).unwrap().swap_end, Offset(0));
-    assert_eq!(
-        replayed.rollback_obstacles(Release::V0_1_7).len(),
-        1,
-        "a WAL may still have the end"
-    );
+    assert!(replayed.uses(StoredFeature::SwapEnds), "a WAL may still have the end");
 }

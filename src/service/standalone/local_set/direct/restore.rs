@@ -4,20 +4,16 @@
 
 use super::{Direct, swap};
 use crate::log::copies::restore::{Chunk, RestoreStep, RestoredLog};
-use crate::log::{CatalogError, Log, LogError, LogId, LogName, StoredFeature};
+use crate::log::{CatalogError, Log, LogError, LogId, LogName};
 use crate::service::standalone::local_set::slots::Slots;
-use crate::service::{Backend, DiskLevel, DiskUse, ServiceError};
+use crate::service::{DiskLevel, DiskUse, ServiceError};
 use crate::wire::v1::RestoreDisk;
 
 impl Direct {
     pub(super) async fn take_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
-        if !self.may_store(step.feature()) {
-            return Err(LogError::UpgradeNeeded.into());
-        }
         if step.needs_space() {
             self.check_disk()?;
         }
-        let stores_ends = self.may_store(StoredFeature::SwapEnds);
         let level = self.storage.disk.borrow().clone();
         self.alter(move |slots| match step {
             RestoreStep::Begin(logs) => begin(slots, &logs),
@@ -29,7 +25,7 @@ impl Direct {
             RestoreStep::Publish(logs) => publish(slots, &logs),
             RestoreStep::Swap(request) => {
                 finish_all(slots, &request.restored())?;
-                swap::swap(slots, &request, stores_ends)
+                swap::swap(slots, &request)
             }
             RestoreStep::Cancel(topics) => {
                 slots.execute(&slots.directory.catalog()?.plan_cancellation(&topics))

@@ -14,15 +14,12 @@ use crate::service::standalone::local::slot::Slot;
 use crate::service::standalone::local_set::slots::Slots;
 
 /// The staged logs have to be durable. The caller keeps all other changes of logs out.
-pub(super) fn swap(slots: &Slots, request: &Swap, stores_ends: bool) -> Result<(), LogError> {
+pub(super) fn swap(slots: &Slots, request: &Swap) -> Result<(), LogError> {
     let catalog = slots.directory.catalog()?;
-    let change = request.change(stores_ends);
+    let change = request.change();
     let entries = Vec::from_iter(request.successors.iter().map(|log| &log.entry));
     if catalog.has_published(&entries) {
         return slots.directory.commit(change);
-    }
-    if request.must_store_ends && !stores_ends {
-        return Err(LogError::UpgradeNeeded);
     }
     // No append is rejected for a swap that the catalog's rules forbid anyway.
     catalog.edits_of(&change)?;

@@ -45,7 +45,7 @@ async fn prepare() -> (Server, Swap) {
             holes_end: None,
         });
     }
-    (server, Swap { successors, live, may_pause: false, must_store_ends: false })
+    (server, Swap { successors, live, may_pause: false })
 }
 
 async fn swap(server: &Server, request: &Swap) -> Result<(), ServiceError> {
