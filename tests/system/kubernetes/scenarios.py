@@ -32,7 +32,6 @@ LONGEST_OVERLAP_SECONDS = 4
 UNREADY_SECONDS = 3
 
 UPGRADE = "helm upgrade proglog deploy/helm/proglog -f log.yaml"
-RELEASE = "0d847dc"
 RECOVERY = "Disaster recovery: quorum lost"
 # The address at which pods reach the node of `one-node`.
 NODE = "10.244.0.1"
@@ -92,10 +91,11 @@ class Scenarios:
             self.pods.wait_ready(3, old)
 
     def from_release(self) -> None:
-        """Installs the chart and the image of version 0.1.0 on new volumes, and upgrades them."""
+        """Installs the chart and the image of the last release on new volumes, and upgrades them."""
         run("".join(blocks("Uninstall")))
         self.clients = Clients()
-        run(f"mkdir old; git -C {ROOT} archive {RELEASE} deploy/helm | tar -x -C old")
+        commit = (ROOT / ".ci/releases").read_text().split()[-1]
+        run(f"mkdir old; git -C {ROOT} archive {commit} deploy/helm | tar -x -C old")
         run("helm install proglog old/deploy/helm/proglog -f log.yaml --wait")
         self.pods.wait_ready(3)
         old = self.pods.uids()
