@@ -92,10 +92,8 @@ fn check_round(bytes: &[u8]) {
 /// A compressed round never has more bytes than the limits on memory and disk space have counted for it.
 fn check_compressed_round(bytes: &[u8]) {
     let entry = WalEntry { kind: EntryKind::Round, bytes };
-    // A round that isn't compressed is borrowed.
-    let Ok(std::borrow::Cow::Owned(plain)) = entry.to_plain().map(|plain| plain.bytes) else {
-        return;
-    };
+    let plain = entry.to_plain().ok().filter(|_| entry.is_compressed());
+    let Some(plain) = plain.map(|plain| plain.bytes) else { return };
     assert!(plain.len() <= bytes.len() + entry.saved_bytes());
     assert_eq!(plain.len() as u64, entry.growth().frame_bytes);
     assert!(Round::decode(bytes).is_err(), "a version without compression MISREADS it");

@@ -24,7 +24,8 @@ fn offered(server: &Serving) -> Vec<(i16, RangeInclusive<i16>)> {
 
 /// Repeats a request until the response has this field.
 fn until_has(server: &Serving, request: &str, body: &str, (field, value): (&str, Value)) {
-    let headers = "Accept: application/json\r\nContent-Type: application/json\r\n";
+    let headers =
+        "Accept: application/json\r\nContent-Type: application/json\r\nIdempotency-Key: once\r\n";
     until(request, || {
         let found = call(server.http, request, headers, body);
         let document: Value = serde_json::from_str(&found).unwrap_or_default();

@@ -77,7 +77,7 @@ where
             _open: open,
         };
 
-        call.send(first).await.map_err(unreachable)?;
+        call.send(first).map_err(unreachable)?;
         Ok(Some(call))
     }
 

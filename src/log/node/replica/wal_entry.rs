@@ -84,6 +84,10 @@ impl<'a> WalEntry<'a> {
         CompressedRound::decode(self.bytes).ok()?.filter(|_| self.kind == EntryKind::Round)
     }
 
+    pub(crate) fn is_compressed(self) -> bool {
+        self.compressed().is_some()
+    }
+
     /// The bytes that compression has saved.
     pub(crate) fn saved_bytes(self) -> usize {
         self.compressed().map_or(0, |round| round.plain_bytes.saturating_sub(self.bytes.len()))
