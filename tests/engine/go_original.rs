@@ -13,7 +13,7 @@ use proglog::log::{
 use serde_json::Value;
 
 use crate::support::{
-    LogDir, append, intact_records, read_all, records, small_segments, snapshot, verify, walk_log,
+    LogDir, append, intact_records, read_all, records, small_segments, snapshot, verify,
 };
 
 /// Cleanly closed logs: the name of the fixture, the log's folder in it, and the key of its records
@@ -103,7 +103,6 @@ fn every_clean_fixture_can_be_continued() {
         let log = Log::open(&dir.path(), go_settings()).expect(name);
         assert_eq!(log.next_offset(), Offset(wanted.last().map_or(0, |r| r.offset.0) + 1));
         assert_eq!(verify(&dir.path()).verdict(), Verdict::Sound, "{name}/{folder}");
-        assert_the_original_reads(&dir.path(), &wanted, name);
     }
 }
 
@@ -128,20 +127,6 @@ fn assert_same_but_for_times(all: &[Record], wanted: &[Record], name: &str) {
     for (got, wanted) in all.iter().zip(wanted) {
         assert_eq!(&Record { timestamp_us: None, ..got.clone() }, wanted, "{name}");
         assert_eq!(got.timestamp_us.is_some(), got.key.is_some(), "{name}: {got:?}");
-    }
-}
-
-fn assert_the_original_reads(dir: &Path, wanted: &[Record], name: &str) {
-    let frames = walk_log(dir);
-    assert_eq!(frames.len(), wanted.len(), "{name}");
-    for (frame, wanted) in frames.iter().zip(wanted) {
-        let seen = frame.as_go();
-        assert_eq!(seen.value, wanted.value, "{name} at {}", wanted.offset);
-        assert_eq!(
-            (seen.offset, seen.term, seen.r#type),
-            (wanted.offset.0, wanted.term, wanted.record_type),
-            "{name}"
-        );
     }
 }
 

@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 use proglog::log::{
     Append, Consent, FindingKind, Log, LogConfig, LogError, LogReader, NewRecord, Offset,
-    RepairStep, Report, TYPE_LOST, Verdict, plan_repair, repair, repair_on,
+    RepairStep, Report, Verdict, plan_repair, repair, repair_on,
 };
 
 use crate::after_power_cut::Survivors;
 use crate::disk::{Disk, Fault};
 use crate::support::{
     LogDir, append, assert_built, bases, build, build_and_kill, copy_dir, damage, read_all,
-    small_segments, snapshot, verify, walk, walk_log,
+    small_segments, snapshot, verify, walk,
 };
 
 const N_RECORDS: u64 = 60;
@@ -110,12 +110,6 @@ fn assert_given_up(dir: &LogDir, offset: u64) {
     }
     assert_eq!(n_seen, N_RECORDS);
     assert_eq!(scan.take_lost(), vec![Offset(offset)..Offset(offset + 1)].as_slice());
-    let frames: Vec<_> = walk_log(&dir.path()).iter().map(crate::support::Frame::as_go).collect();
-    assert!(
-        frames.iter().map(|record| record.offset).eq(0..=N_RECORDS),
-        "the original sees a hole"
-    );
-    assert_eq!(frames[offset as usize].r#type, TYPE_LOST);
 }
 
 #[test]

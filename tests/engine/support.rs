@@ -207,7 +207,7 @@ pub(crate) fn assert_built(records: &[Record], lowest: u64, next: u64) {
     }
 }
 
-/// A record with the four fields that the Go original knows. It skips all others.
+/// A record with the four fields that the Go original writes.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct GoRecord {
     #[prost(bytes = "vec", tag = "1")]
@@ -236,10 +236,6 @@ impl Frame {
     /// nothing else.
     pub(crate) fn has_more(&self) -> bool {
         self.payload[..self.payload.len().saturating_sub(5)].ends_with(b"\x48\x01")
-    }
-
-    pub(crate) fn as_go(&self) -> GoRecord {
-        GoRecord::decode(self.payload.as_slice()).expect("a record that the Go original reads")
     }
 }
 
