@@ -154,11 +154,6 @@ impl LogTable for NodeLogs {
         (disk.rejection().is_some() || disk.is_out_of_space()) && consensus.leader().is_some()
     }
 
-    fn has_damaged_node(&self) -> bool {
-        self.member.links.damage.first().is_some()
-            || self.member.any_peer(|info| !info.damage.is_empty())
-    }
-
     fn min_free_bytes(&self) -> u64 {
         self.member.disk.min_free_bytes()
     }

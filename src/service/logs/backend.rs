@@ -226,11 +226,6 @@ pub(crate) trait LogTable: Send + Sync {
     /// Whether this server's own disk is too full for more records. A node without a leader never says so.
     fn lacks_space(&self) -> bool;
 
-    /// Whether a node of this server's cluster is damaged, and so may turn a plain segment into a pack. Never blocks.
-    fn has_damaged_node(&self) -> bool {
-        false
-    }
-
     /// The free space below which appends are rejected, even if the watermarks would allow them.
     fn min_free_bytes(&self) -> u64 {
         0

@@ -104,15 +104,12 @@ impl BaselineKeeper {
     }
 
     /// Whether any log is a reason to store the baselines. A plain log with a limit is one, so that its first packs
-    /// have counts. But it is no reason to create a catalog, with which the Go original can't open the directory,
-    /// unless a repair is about to write a pack.
+    /// have counts.
     fn needs_counts(&self, table: &dyn LogTable, catalog: &Catalog) -> bool {
-        let may_create =
-            catalog.n_named() > 0 || catalog.bucket.is_some() || table.has_damaged_node();
         let compresses = table.does_any_member_compress();
-        catalog.logs().any(|log| {
-            is_packed(catalog, log, compresses) || (may_create && self.limit_of(log).is_some())
-        })
+        catalog
+            .logs()
+            .any(|log| is_packed(catalog, log, compresses) || self.limit_of(log).is_some())
     }
 
     fn follow_limits(&self, mut baselines: Baselines, catalog: &Catalog) -> Baselines {
