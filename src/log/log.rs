@@ -59,6 +59,7 @@ mod withholding;
 use std::mem;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 pub use self::committed_log::CommittedLog;
@@ -69,7 +70,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::threading::{Mutex, MutexGuard};
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{LogConfig, LogError, Offset, Recovery};
-use crate::log::catalog::EvictionWatch;
+use crate::log::catalog::{EvictionWatch, LogsFolder};
 use crate::log::single::opening::bounds_state::KeptBounds;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
@@ -112,6 +113,10 @@ pub struct Log {
     /// Held while the outcomes of transactions are saved to their file. Locked before the writer.
     saving: Mutex<()>,
     bounds: Mutex<KeptBounds>,
+    /// Whether a server keeps the log's producer table in memory, and so is the only one to write its file.
+    has_producer_table: AtomicBool,
+    /// Whether the next append has to look for the time of a copy, to remove it.
+    may_have_copy_time: AtomicBool,
     recovery: Recovery,
     tailing_readers: Arc<TailingReaders>,
     background_sync: Mutex<Option<BackgroundSync>>,
@@ -126,6 +131,8 @@ impl Log {
     /// Appends one batch. Returns once it has the durability of the log's policy.
     ///
     /// Applies backpressure: blocks while more than [`LogConfig::max_waiting_bytes`] are waiting.
+    ///
+    /// The first append to a restored copy removes the time up to which that copy was current.
     ///
     /// # Errors
     /// - `OffsetMismatch`, `RecordTooLarge`, `BatchTooLarge`, `ReservedType`, `EmptyBatch`,
@@ -156,7 +163,21 @@ impl Log {
     fn append_as(&self, batch: &Append<'_>, when_busy: WhenBusy) -> Result<Appended, LogError> {
         let result = self.group_commit.append(batch, when_busy);
         self.tailing_readers.wake_all();
-        result
+        result.inspect(|_| self.remove_copy_time())
+    }
+
+    /// Removes the time from a copy that has got its first own records, since its backups would inherit that time.
+    fn remove_copy_time(&self) {
+        if !self.may_have_copy_time.load(Ordering::Relaxed) {
+            return;
+        }
+        self.may_have_copy_time.store(false, Ordering::Relaxed);
+        let folder = LogsFolder::of(&self.dir.root());
+        if folder.has_copy_time()
+            && let Err(error) = folder.end_copy()
+        {
+            tracing::warn!("backups of this directory will seem older than they are: {error}");
+        }
     }
 
     /// Appends independent batches with one write and one sync. Returns one result for each, in
@@ -164,6 +185,9 @@ impl Log {
     pub fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
         let results = self.group_commit.append_group(batches);
         self.tailing_readers.wake_all();
+        if results.iter().any(Result::is_ok) {
+            self.remove_copy_time();
+        }
         results
     }
 

@@ -57,7 +57,7 @@ impl Server {
         server.expect("a start")
     }
 
-    /// Creates the logs `a` and `b`, of which only one is open at a time. With them the default log may have a file.
+    /// Creates the logs `a` and `b`, of which only one is open at a time.
     async fn start_on(fs: Arc<dyn FileSystem>, dir: &LogDir, sync: SyncPolicy) -> Option<Server> {
         let log = Log::open_on(fs, &dir.path(), LogConfig { sync, ..small_segments() }).ok()?;
         let mut config = LocalLogSetConfig::default();
@@ -180,6 +180,18 @@ async fn a_table_is_saved_before_its_records_are_removed() {
 }
 
 #[tokio::test]
+async fn the_library_saves_the_table_before_it_removes_records() {
+    let dir = with_keys(1).await;
+    let log = Log::open(&dir.path(), small_segments()).expect("a log");
+    for _ in 0..20 {
+        append(&log, &[&value(999)]).expect("stored");
+    }
+    assert!(log.truncate_before(Offset(20)).expect("truncated") > Offset(1));
+    let killed = LogDir::copy_of(&dir.path());
+    assert_eq!(Server::start(&killed).await.send(0).await, Sent::Duplicate(0));
+}
+
+#[tokio::test]
 async fn a_table_does_not_count_after_a_restore() {
     let newer = with_keys(3).await;
     // The restored log is shorter than the table, as long, or longer.
@@ -238,8 +250,8 @@ async fn a_table_does_not_count_across_a_gap() {
     let hurt = |dir: &LogDir| drop(damage(dir, 1));
     for make_gap in [&trim as &dyn Fn(&LogDir), &hurt] {
         let copy = LogDir::copy_of(&dir.path());
-        fs::write(file(&copy), &old_table).expect("written");
         make_gap(&copy);
+        fs::write(file(&copy), &old_table).expect("written");
         let retry = Server::start(&copy).await.send_to(DEFAULT, 1, Some(1)).await;
         assert_eq!(retry, Sent::Rejected("producer_unknown"), "TWICE");
     }

@@ -104,7 +104,7 @@ impl BackupPass<'_> {
                 let result = caught_up.and_then(|CaughtUp { bounds, has_passed_files }| {
                     let prunes = may_prune && !has_passed_files && self.may_prune(&copy, &bounds);
                     self.settle_start(&entry, &mut copy, &bounds, prunes, &mut finished)?;
-                    self.copy_producers(&entry, &mut copy)?;
+                    self.copy_producers(&entry, &mut copy, had_records)?;
                     // Only compaction has to wait for the new catalog, which is written after all logs.
                     let waits = copy.has_transactions();
                     self.pack(&entry, &mut copy, prunes && !waits, is_first)?;
@@ -160,10 +160,14 @@ impl BackupPass<'_> {
         Ok(())
     }
 
-    /// Copies the producer table of a compacted log, which a server needs to recognize retries. Other logs don't need
-    /// this, because their table can be rebuilt from their records.
-    fn copy_producers(&self, log: &LogEntry, copy: &mut LogCopy) -> Result<(), BackupError> {
-        if !self.own(copy.prepare_for_producers())? {
+    /// Copies the producer table of a log that may have producers. A restored server needs it to recognize retries.
+    fn copy_producers(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        had_records: bool,
+    ) -> Result<(), BackupError> {
+        if !self.own(copy.prepare_for_producers(had_records))? {
             return Ok(());
         }
         let table = match self.source.saved_producers(log, copy.offsets().end) {

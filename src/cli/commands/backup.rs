@@ -44,8 +44,7 @@ code 0 means that the records between the printed offsets are synced. A log that
 others. DEST has each transaction whole or not at all. `proglog restore` copies a backup back.
 
 `proglog -d DEST info` shows the time up to which DEST lacks no record. A log that fails holds that
-time back, and so does one that DEST has and a run leaves out. Such a log has stalled. A copy
-with nothing but the default log stores no time.
+time back, and so does one that DEST has and a run leaves out. Such a log has stalled.
 
 For --log and --exclude, the name of a topic means all its partitions, and NAME~N only partition N.
 With --kafka, both take only whole topics. --log counts only on the command line, not in PROGLOG_LOG or

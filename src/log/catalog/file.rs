@@ -269,8 +269,9 @@ impl CatalogFile {
     }
 
     fn apply(&self, changes: &[Change], may_append: bool) -> Result<Vec<Changed>, LogError> {
-        if self.has_no_folder()? {
-            // The Go original can't open a directory with this folder, so a rejected change must not create it.
+        let has_existed = self.seen.lock().has_existed;
+        if !has_existed && self.refresh(&mut self.seen.lock())?.is_none() {
+            // A rejected change leaves the directory as it is, which may be the wrong one.
             let (results, _) = apply_all(&mut Catalog::default(), changes);
             if !results.is_empty() && results.iter().all(Result::is_err) {
                 return Ok(results);
@@ -338,7 +339,8 @@ impl CatalogFile {
     /// Takes the lock, and reads the catalog.
     pub(in crate::log) fn begin(&self) -> Result<LockedCatalog<'_>, LogError> {
         let changing = self.changing.lock();
-        if self.has_no_folder()? {
+        // A folder that was lost together with its catalog is an error, and isn't created again.
+        if !self.folder.exists()? && self.refresh(&mut self.seen.lock())?.is_none() {
             self.folder.create(&self.folder.dir)?;
         }
         let lock = self.lock()?;
@@ -346,11 +348,6 @@ impl CatalogFile {
         let version = self.refresh(&mut seen)?;
         seen.is_frozen = true;
         Ok(LockedCatalog { file: self, version, _lock: lock, _changing: changing })
-    }
-
-    /// Whether the folder has yet to be created. Fails if it was lost together with a catalog.
-    fn has_no_folder(&self) -> Result<bool, LogError> {
-        Ok(!self.folder.exists()? && self.refresh(&mut self.seen.lock())?.is_none())
     }
 
     fn lock(&self) -> Result<DirLock, LogError> {

@@ -11,7 +11,8 @@ use crate::log::base::types::{LogError, LogId, LogName, Offset};
 /// How much of a log's name its directory has, so that suffixes fit into the 255 bytes of a file name.
 const MAX_PREFIX_BYTES: usize = 200;
 
-/// The folder `logs/` of a directory. It need not exist.
+/// The folder `logs/` of a directory. It need not exist, and it may exist without a catalog: for a copy's time, or for
+/// the state of the scrub.
 #[derive(Clone, Debug)]
 pub(in crate::log) struct LogsFolder {
     /// The directory of the default log.
@@ -56,6 +57,15 @@ impl LogsFolder {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Replaces a file in this folder, atomically and durably. Creates the folder if it is missing.
+    pub(in crate::log) fn replace_file(&self, name: &str, bytes: &[u8]) -> Result<(), LogError> {
+        if !self.exists()? {
+            self.create(&self.dir)?;
+        }
+        let path = self.dir.path.join(name);
+        self.dir.replace_file(&path, |file| fs::write_full(&**file, bytes, 0)).map(drop)
     }
 
     /// Everything that has the name of a log's directory, with the id in that name.

@@ -12,6 +12,7 @@
 //! - `bucket`: the server's own manifests, and the evicted records of a log
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
+//! - `copy_marks`: the files in that folder which say whether the directory is a copy
 //! - `checkpoint`, `cached`: the file in which a cluster node keeps it, and how readers avoid parsing that again
 //! - `baseline`, `waiting`: the records that count less towards a size limit, or nothing yet
 //! - `hold`: how far a holding cursor keeps records
@@ -30,6 +31,7 @@ mod change;
 mod checkpoint;
 pub(in crate::log) mod codec;
 mod compression;
+mod copy_marks;
 mod cursor;
 mod definition;
 mod deleted_logs;
@@ -62,6 +64,7 @@ pub(crate) use bucket::{BucketState, Eviction, ObjectId};
 pub(crate) use change::{Change, Edit, GroupChange, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
 pub(crate) use compression::TopicCompression;
+pub(in crate::log) use copy_marks::AS_OF_FILE;
 pub use cursor::{Cursor, CursorUpdate, Expected};
 pub(crate) use definition::{Definition, DefinitionChange, TimeRules};
 pub use entry::LogEntry;

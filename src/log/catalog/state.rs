@@ -216,6 +216,17 @@ impl Catalog {
         Catalog { cluster_id: None, deleted: RedBlackTreeSetSync::new_sync(), ..self.clone() }
     }
 
+    /// Whether this has nothing that a user has stored: no named log, cursor, group, transactional id, rule or user,
+    /// and no state of a bucket.
+    pub(in crate::log) fn is_unused(&self) -> bool {
+        self.logs().eq([&LogEntry::default()])
+            && self.staged.is_empty()
+            && self.groups.is_empty()
+            && self.transactions == TransactionTable::default()
+            && self.access.is_empty()
+            && self.bucket.is_none()
+    }
+
     pub(super) fn is_marked_deleted(&self, id: LogId) -> bool {
         self.deleted.contains(&id)
     }

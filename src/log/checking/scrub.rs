@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::direct::DirectFile;
-use crate::log::base::system::fs::{self, Access, OsFileSystem, attribute};
+use crate::log::base::system::fs::{self, Access, OsFileSystem};
 use crate::log::base::types::{
     CorruptReason, Corruption, LogError, LogId, LogName, Offset, Position,
 };
@@ -20,9 +20,6 @@ use crate::log::single::transactions::Outcomes;
 
 /// The file in `logs/` with the scrub's state.
 const STATE_FILE: &str = "scrub.json";
-
-/// The attribute that holds the state of a directory without `logs/`.
-const STATE_ATTRIBUTE: &str = "user.proglog.scrub";
 
 /// No more of the state's file is read. That is enough for 100,000 damaged segments.
 const MAX_STATE_BYTES: u64 = 64 << 20;
@@ -169,9 +166,7 @@ impl ScrubbedDir {
     pub(crate) fn load_state(&self) -> Result<Option<Vec<u8>>, LogError> {
         let path = self.state_path();
         let file = match self.folder.dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() || !self.folder.exists()? => {
-                return Ok(attribute::read(&self.folder.root.path, STATE_ATTRIBUTE));
-            }
+            Err(error) if error.is_not_found() || !self.folder.exists()? => return Ok(None),
             opened => opened?,
         };
         let failed = |error| LogError::io("read", &path, error);
@@ -180,19 +175,9 @@ impl ScrubbedDir {
         Ok(Some(bytes))
     }
 
-    /// Replaces the state. Only findings justify creating `logs/` for it: the Go original must not open a directory
-    /// with that folder, and would take a file beside the segments for one of them.
-    pub(crate) fn save_state(&self, bytes: &[u8], has_findings: bool) -> Result<(), LogError> {
-        let LogsFolder { root, dir } = &self.folder;
-        if !self.folder.exists()? {
-            if !has_findings {
-                let written = attribute::write(&root.path, STATE_ATTRIBUTE, bytes);
-                return written
-                    .map_err(|error| LogError::io("set an attribute of", &root.path, error));
-            }
-            self.folder.create(dir)?;
-        }
-        dir.replace_file(&self.state_path(), |file| fs::write_full(&**file, bytes, 0)).map(drop)
+    /// Replaces the state, atomically and durably.
+    pub(crate) fn save_state(&self, bytes: &[u8]) -> Result<(), LogError> {
+        self.folder.replace_file(STATE_FILE, bytes)
     }
 }
 

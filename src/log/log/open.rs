@@ -3,6 +3,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::{Listing, LogDir, SegmentFiles};
@@ -85,6 +86,7 @@ impl Log {
         // Again, since a node may have been created while this waited for the lock.
         RaftDir::reject_member(&dir)?;
         let log = Log::recover(dir, lock, config, Role::Standalone)?;
+        log.may_have_copy_time.store(true, Ordering::Relaxed);
         let (catalog, entry) = listed.unzip();
         log.adopt_catalog(&OutcomeWatch::new(&log.dir, catalog), entry)?;
         log.continue_after_eviction(catalog)?;
@@ -251,6 +253,8 @@ impl Log {
             packing: Mutex::default(),
             saving: Mutex::default(),
             bounds: Mutex::new(bounds),
+            has_producer_table: AtomicBool::new(false),
+            may_have_copy_time: AtomicBool::new(false),
             view,
             group_commit,
             config,

@@ -11,7 +11,7 @@ use crate::log::base::system::dir::SegmentFiles;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
-use crate::log::log::producers::LogProducers;
+use crate::log::log::producers::unserved;
 use crate::log::segment::Segment;
 use crate::log::segment::own_store::FirstFrame;
 use crate::log::segment::pack::Pack;
@@ -55,7 +55,8 @@ impl Log {
             let _packing = self.packing.lock();
             self.permanent_rejection().map_or(Ok(()), Err)?;
             options.keep_from = options.keep_from.min(self.append_offset());
-            LogProducers::without_server().save_before_compaction(self)?;
+            let _removing = self.removing.lock();
+            unserved::save_before_compaction(self)?;
         }
         self.run_pass(&options, &mut progress)
     }

@@ -2,10 +2,13 @@
 //!
 //! Invariant: readers no longer see a segment when its files are removed.
 
+use std::sync::atomic::Ordering;
+
 use crate::log::base::system::dir::SegmentFiles;
 use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{LogError, Offset};
+use crate::log::base::types::{CommitPolicy, LogError, Offset};
 use crate::log::log::Log;
+use crate::log::log::producers::unserved;
 
 /// How many segments leave the list at once. Each change copies a part of the list, which may be
 /// long.
@@ -34,8 +37,26 @@ impl Log {
         self.forget_lost_start(offset)?;
         // A node that lags may have trimmed beyond a transaction that is still open in its own catalog.
         let limit = self.view.stable_offset().max(self.committed.first_local());
+        self.save_unserved_producers(offset.min(limit));
         self.remove_below(offset.min(limit), &mut lock)?;
         Ok(self.first_readable())
+    }
+
+    /// Keeps the saved producer table usable although the segments below `offset` are about to go. A server and a node
+    /// do that themselves.
+    fn save_unserved_producers(&self, offset: Offset) {
+        let is_served = self.config.commit == CommitPolicy::Explicit
+            || self.has_producer_table.load(Ordering::Relaxed);
+        if is_served {
+            return;
+        }
+        let segments = self.view.segments();
+        let later_bases = segments.iter().skip(1).map(|segment| segment.base);
+        if let Some(new_start) = later_bases.take_while(|base| *base <= offset).last()
+            && self.permanent_rejection().is_none()
+        {
+            unserved::save_before_removal(self, new_start);
+        }
     }
 
     /// Seals the active segment and starts the next one, so that [`Log::truncate_before`] can remove it. Does nothing

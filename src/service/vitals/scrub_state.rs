@@ -111,10 +111,7 @@ impl ScrubState {
         }
         let failed =
             |error: serde_json::Error| LogError::io("write", &self.dir.state_path(), error.into());
-        self.dir.save_state(
-            &serde_json::to_vec(&stored).map_err(failed)?,
-            !stored.findings.is_empty(),
-        )?;
+        self.dir.save_state(&serde_json::to_vec(&stored).map_err(failed)?)?;
         *saved = stored;
         Ok(())
     }
@@ -277,6 +274,16 @@ mod tests {
     use super::*;
 
     const GOLDEN: &str = include_str!("../../../tests/data/scrub-v1.json");
+
+    #[test]
+    fn the_state_of_a_directory_without_named_logs_is_in_its_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = ScrubState::load(dir.path(), None, false);
+        state.update_progress(|progress| progress.completed_us = Some(7));
+        state.save().unwrap();
+        assert!(dir.path().join("logs/scrub.json").exists());
+        assert_eq!(ScrubState::load(dir.path(), None, false).progress().completed_us, Some(7));
+    }
 
     #[test]
     fn the_golden_state_is_read_and_written() {

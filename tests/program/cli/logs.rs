@@ -73,14 +73,14 @@ fn a_log_has_its_own_record_limit() {
 #[test]
 fn bad_names_and_too_many_logs_create_nothing() {
     let place = Place::new();
-    let server = place.serve_with("--max-logs 1");
+    let server = place.serve_with("--max-logs 1 --scrub-interval off");
     let long = "x".repeat(250);
     for name in ["..%2Fx", "%2E%2E", "a%00", "a%20b", "a@b", &long] {
         let problem = call(server.http, &format!("PUT /v1/logs/{name}"), &[], "", 400);
         assert_eq!(problem["code"], "bad_log_name");
     }
     assert_fails(place.run("logs create ../x"), 2, "name");
-    assert!(!place.log().join("logs").exists());
+    assert!(!place.log().join("logs/catalog").exists());
     call(server.http, &format!("PUT /v1/logs/{}", &long[1..]), &[], "", 201);
     assert_eq!(call(server.http, "PUT /v1/logs/b", &[], "", 409)["code"], "too_many_logs");
     assert_eq!(fs::read_dir(place.log().join("logs")).expect("a folder").count(), 2);

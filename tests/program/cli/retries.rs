@@ -10,6 +10,7 @@ use rustix::process::Signal;
 
 use crate::cli::http::{call, try_call};
 use crate::cli::support::{Place, RunOutput};
+use crate::serving::Serving;
 use crate::waiting::wait_until;
 
 #[test]
@@ -30,8 +31,6 @@ fn a_producer_is_held_to_its_sequence_and_epoch() {
     assert_eq!(append(1, 0, "b", 201)["first_offset"], 1);
     assert_eq!(append(0, 1, "c", 409)["code"], "producer_fenced");
     assert_eq!(place.run("read").success(), "a\nb\n");
-    let n_files = std::fs::read_dir(place.log()).expect("a directory").count();
-    assert_eq!(n_files, 2, "the Go original would take a third file for a segment");
 }
 
 #[test]
@@ -42,12 +41,106 @@ fn a_retry_whose_first_attempt_may_be_forgotten_is_rejected() {
     call(server.http, "POST /v1/records", &headers, "a", 201);
     call(server.http, "POST /v1/log/truncate", &[], r#"{"before":1}"#, 200);
     server.stop(Signal::TERM);
+    std::fs::remove_file(place.log().join("producers")).expect("a saved table");
     let server = place.serve();
     assert_eq!(
         call(server.http, "POST /v1/records", &headers, "a", 409)["code"],
         "producer_unknown"
     );
     assert_eq!(call(server.http, "POST /v1/records", &[], "b", 201)["first_offset"], 1);
+}
+
+/// With these flags a scan reaches two records, so only a saved table can know an older key.
+const SHORT_SCAN: &str = "--dedup-bytes 256 --segment-bytes 1KiB";
+
+/// Sends the same payment each time, and returns its offset.
+fn pay(server: &Serving, log: &str) -> u64 {
+    let request = format!("POST /v1/logs/{log}/records");
+    let receipt = call(server.http, &request, &["Idempotency-Key: order-7"], "paid", 201);
+    receipt["first_offset"].as_u64().expect("an offset")
+}
+
+/// Appends several segments of records without a producer.
+fn fill(place: &Place, log: &str, flags: &str) {
+    for _ in 0..4 {
+        let lines = format!("{}\n", "x".repeat(99)).repeat(10);
+        place.run_with(&format!("append --log {log} {flags}"), lines.as_bytes()).success();
+    }
+}
+
+/// A stopped server whose log has the payment at offset 0. The default log is the only one of its directory.
+fn paid(log: &str, signal: Signal) -> Place {
+    let place = Place::new();
+    if log != "@default" {
+        place.run(&format!("logs create {log}")).success();
+    }
+    let server = place.serve_with(SHORT_SCAN);
+    assert_eq!(pay(&server, log), 0);
+    server.stop(signal);
+    place
+}
+
+#[test]
+fn a_key_outlives_stops_and_kills_and_other_records() {
+    for log in ["@default", "named"] {
+        for signal in [Signal::TERM, Signal::KILL] {
+            let place = paid(log, signal);
+            let server = place.serve_with(SHORT_SCAN);
+            fill(&place, log, &format!("--server {}", server.grpc));
+            server.stop(signal);
+            assert_eq!(pay(&place.serve_with(SHORT_SCAN), log), 0, "TWICE in {log}, {signal:?}");
+        }
+    }
+}
+
+#[test]
+fn a_key_outlives_the_commands_that_write_the_directory() {
+    for log in ["@default", "named"] {
+        let truncate = format!("truncate --log {log} --before end");
+        for command in ["verify", "pack --compress", &truncate] {
+            let place = paid(log, Signal::TERM);
+            fill(&place, log, "--segment-bytes 1KiB");
+            place.run(command).success();
+            assert_eq!(pay(&place.serve_with(SHORT_SCAN), log), 0, "TWICE in {log}, {command}");
+        }
+    }
+}
+
+#[test]
+fn a_key_outlives_a_backup_and_a_restore() {
+    for log in ["@default", "named"] {
+        let truncations =
+            ["30", "end"].map(|before| format!("truncate --log {log} --before {before}"));
+        for command in ["verify", "pack --compress", &truncations[0], &truncations[1]] {
+            for is_served in [false, true] {
+                let place = paid(log, Signal::TERM);
+                fill(&place, log, "--segment-bytes 1KiB");
+                place.run(command).success();
+                let server = is_served.then(|| place.serve());
+                let source = server.as_ref().map(|it| format!(" --server {}", it.grpc));
+                place.run(&format!("backup copy{}", source.unwrap_or_default())).success();
+                server.map(|server| server.stop(Signal::TERM));
+
+                std::fs::remove_dir_all(place.log()).expect("removed");
+                place.run("restore copy").success();
+                let offset = pay(&place.serve_with(SHORT_SCAN), log);
+                assert_eq!(offset, 0, "TWICE in {log}, {command}, served: {is_served}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_log_without_producers_and_its_backup_get_no_table() {
+    let place = Place::new();
+    let server = place.serve_with(SHORT_SCAN);
+    fill(&place, "@default", &format!("--server {}", server.grpc));
+    server.stop(Signal::TERM);
+    place.run("truncate --before 30").success();
+    place.run("backup copy").success();
+    for dir in [place.log(), place.log().with_file_name("copy")] {
+        assert!(!dir.join("producers").exists(), "a NEEDLESS table in {}", dir.display());
+    }
 }
 
 /// Sends batch after batch of two records, and moves a cursor behind each.

@@ -6,6 +6,7 @@ use std::net::{TcpListener, TcpStream};
 use std::process::{Child, ChildStderr, Stdio};
 use std::time::Duration;
 
+use proglog::log::{Append, CatalogReader, Log, LogName};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -173,21 +174,85 @@ fn a_narrowed_copy_says_what_it_leaves_out() {
     }
 }
 
-/// The Go original must not open a directory with the folder `logs`.
 #[test]
-fn a_copy_of_only_the_default_log_gets_no_folder_but_its_follower_knows_its_age() {
+fn a_copy_of_only_the_default_log_has_a_time() {
     let place = Place::new();
     place.run_with("append", b"1\n").success();
-    let follower = Follower::start(&place, "");
-    poll_until("the copy has an age", PAUSE, || follower.metric("age_seconds").is_finite());
-    drop(follower);
-
     place.run("backup copy").success();
+    let first = time(&place, "copy");
     place.run_bare("-d restored restore copy").success();
+    assert_eq!(time(&place, "restored"), first);
+    place.run("backup copy").success();
+    assert!(time(&place, "copy") > first);
+
+    // A backup without a time, as older versions make it, is current once it has had a writer.
+    fs::remove_dir_all(place.log().with_file_name("copy/logs")).expect("removed");
     place.run_bare("-d copy append").success();
-    for dir in ["copy", "restored"] {
-        assert!(!place.log().with_file_name(dir).join("logs").exists(), "{dir}");
+    place.run_bare("-d copy backup second").success();
+    assert!(time(&place, "second") > first);
+}
+
+#[test]
+fn the_first_append_of_the_library_removes_the_time() {
+    let place = backed_up();
+    let old = time(&place, "copy");
+    for (dir, is_named) in [("default", false), ("named", true)] {
+        place.run_bare(&format!("-d {dir} restore copy")).success();
+        let root = place.log().with_file_name(dir);
+        let reader = CatalogReader::open(&root).expect("a directory");
+        let name =
+            if is_named { LogName::new("orders").expect("a name") } else { LogName::default() };
+        let path = reader.path_of(reader.load().expect("a catalog").get(&name).expect("a log"));
+        let log = Log::open_default(path).expect("a log");
+        log.append(&Append::new(&[])).expect_err("an empty batch");
+        assert_eq!(time(&place, dir), old);
+
+        log.append_value("own").expect("appended");
+        assert_eq!(stated(&place, dir), Value::Null);
+        drop(log);
+        place.run_bare(&format!("-d {dir} backup of-{dir}")).success();
+        assert!(time(&place, &format!("of-{dir}")) > old);
     }
+}
+
+#[test]
+fn a_directory_becomes_a_new_node_unless_it_has_stored_something() {
+    let init = "cluster init --node-name a --first-offset 7";
+    for flags in ["", "--retain-bytes 1GiB --kafka-addr 127.0.0.1:0"] {
+        let place = Place::new();
+        let server = place.serve_with(&format!("--scrub-interval 1s {flags}"));
+        poll_until("the scrub has saved", PAUSE, || place.log().join("logs/scrub.json").exists());
+        server.stop(Signal::TERM);
+        assert_eq!(place.log().join("logs/catalog").exists(), !flags.is_empty());
+        place.run("backup copy").success();
+        place.run_bare("-d restored restore copy").success();
+        for dir in ["log", "restored"] {
+            place.run_bare(&format!("-d {dir} {init}")).success();
+            assert_eq!(stated(&place, dir), Value::Null);
+            let verified = place.run_bare(&format!("-d {dir} verify"));
+            assert_eq!(verified.exit, Some(0), "{}", verified.stdout);
+        }
+    }
+
+    for change in ["logs create orders", "cursors set mailer 0"] {
+        let place = Place::new();
+        place.run("append").success();
+        place.run(change).success();
+        assert_fails(place.run(init), 1, "holds records");
+        assert!(place.log().join("logs/catalog").exists(), "{change}");
+    }
+}
+
+#[test]
+fn a_server_whose_records_were_all_removed_keeps_its_offsets_as_a_node() {
+    let place = Place::new();
+    place.run_with("append", b"1\n2\n").success();
+    place.run("truncate --before end").success();
+    let server = place.serve_with("--scrub-interval 1s");
+    poll_until("the scrub has saved", PAUSE, || place.log().join("logs/scrub.json").exists());
+    server.stop(Signal::TERM);
+    let said = place.run("cluster init --node-name a --output json").success();
+    assert_eq!(serde_json::from_str::<Value>(&said).expect("JSON")["first_offset"], 2);
 }
 
 #[test]

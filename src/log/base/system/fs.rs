@@ -1,8 +1,6 @@
 //! The calls to the file system, behind a trait, so that a test can make each of them fail.
 
 #[cfg(feature = "program")]
-pub(in crate::log) mod attribute;
-#[cfg(feature = "program")]
 pub(in crate::log) mod direct;
 mod interface;
 mod os;

@@ -9,7 +9,7 @@ impl CatalogFile {
     /// Writes the catalog anew if its file is damaged. Fails like [`CatalogFile::load`] if the file was also replaced
     /// or removed: another process may have changed it first, so the catalog in memory may be outdated.
     pub(crate) fn scrub(&self) -> Result<Option<FileFault>, LogError> {
-        // A transaction would create the folder `logs/`.
+        // A transaction would create the folder `logs/` only to lock it.
         if self.refresh(&mut self.seen.lock())?.is_none() {
             return Ok(None);
         }

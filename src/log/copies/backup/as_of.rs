@@ -3,25 +3,16 @@
 //! Invariants
 //! - The time was read before the source's catalog, and is stored after the copy's. So a crash leaves an older time,
 //!   never a newer one.
-//! - The folder `logs/` is never created for these files, since the Go original can open only a directory without it.
-//!   So a copy with nothing but the default log states no time.
 //! - A damaged file means an unknown time. Older versions ignore the file.
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
 
 use super::BackupDir;
-use super::source_starts::{read_notes, write_notes};
+use super::source_starts::read_notes;
 use crate::log::base::format::checksum;
-use crate::log::base::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
 use crate::log::base::types::{LogError, LogName};
+use crate::log::catalog::AS_OF_FILE;
 use crate::log::handles::catalog_reader::CatalogReader;
-
-const FILE: &str = "as-of";
-
-/// An empty file in `logs/`, which tells a backup that has got a writer of its own from one that an older version has
-/// made. Neither has a time, but only the first is as new as its records.
-const SERVED_FILE: &str = "served";
 
 /// How current a copy is. The default value knows nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -91,20 +82,14 @@ fn checksum_line(text: &str) -> String {
     format!("checksum {:08x}\n", checksum::of(text.as_bytes()))
 }
 
-/// Whether a folder has a file of this name, or may have one that can't be examined.
-fn may_have(dir: &LogDir, name: &str) -> bool {
-    let is_missing = |kind| matches!(kind, ErrorKind::NotFound | ErrorKind::NotADirectory);
-    !dir.fs.is_dir(&dir.path.join(name)).is_err_and(|error| is_missing(error.kind()))
-}
-
 impl CatalogReader {
     /// What this directory states about itself as a copy. `None` if it states nothing.
     pub(crate) fn as_of(&self) -> Option<AsOf> {
         let folder = &self.file.folder;
-        if !may_have(&folder.dir, FILE) {
+        if !folder.has_copy_time() {
             return None;
         }
-        let text = read_notes(folder, FILE).unwrap_or_default();
+        let text = read_notes(folder, AS_OF_FILE).unwrap_or_default();
         Some(AsOf::decode(&text).unwrap_or_default())
     }
 
@@ -121,24 +106,14 @@ impl CatalogReader {
 
     /// Whether `backup` has written this directory, and it hasn't had a writer of its own.
     pub(crate) fn is_unserved_backup(&self) -> bool {
-        let folder = &self.file.folder;
-        (may_have(&folder.root, BACKUP_ID_FILE) || may_have(&folder.root, KAFKA_SOURCE_FILE))
-            && !may_have(&folder.dir, SERVED_FILE)
+        self.file.folder.is_unserved_backup()
     }
 
     /// Removes the time from a copy that gets records of its own, since its backups would inherit that time. Returns
     /// what the copy has stated. The caller holds the directory's lock.
     pub(crate) fn take_as_of(&self) -> Result<Option<AsOf>, LogError> {
-        let folder = &self.file.folder;
         let as_of = self.as_of();
-        if as_of.is_some() {
-            folder.dir.remove_if_there(&folder.dir.path.join(FILE))?;
-            folder.dir.sync()?;
-        }
-        if self.is_unserved_backup() && folder.exists()? {
-            // A full disk must not stop a server. Without the file, backups of this directory merely have no time.
-            let _ = write_notes(folder, SERVED_FILE, [].into_iter());
-        }
+        self.file.folder.end_copy()?;
         Ok(as_of)
     }
 }
@@ -150,10 +125,6 @@ impl BackupDir {
 
     /// Replaces the file atomically and durably. The records and the catalog that it vouches for have to be durable.
     pub(crate) fn put_as_of(&self, as_of: &AsOf) -> Result<(), LogError> {
-        let folder = &self.logs.catalog().file.folder;
-        if !folder.exists()? {
-            return Ok(());
-        }
-        write_notes(folder, FILE, [as_of.encode()].into_iter())
+        self.logs.catalog().file.folder.replace_file(AS_OF_FILE, as_of.encode().as_bytes())
     }
 }

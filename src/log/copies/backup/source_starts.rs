@@ -73,9 +73,7 @@ pub(super) fn write_notes(
     name: &str,
     lines: impl Iterator<Item = String>,
 ) -> Result<(), LogError> {
-    let text = String::from_iter(lines);
-    let path = folder.dir.path.join(name);
-    folder.dir.replace_file(&path, |file| fs::write_full(&**file, text.as_bytes(), 0)).map(drop)
+    folder.replace_file(name, String::from_iter(lines).as_bytes())
 }
 
 impl BackupDir {

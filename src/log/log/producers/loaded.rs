@@ -87,7 +87,7 @@ impl LoadedTable {
             dedup_bytes,
         };
         // A rebuild reads the file again, and reports a failure to the producer that needs it.
-        if let Ok(Some((saved, unsaved_bytes))) = scan::read_saved(log, end, dedup_bytes) {
+        if let Ok(Some((saved, unsaved_bytes))) = scan::read_saved(log, end) {
             loaded.saved_end = Some(saved.end);
             loaded.unsaved_bytes = unsaved_bytes;
             loaded.due_bytes = dedup_bytes;

@@ -16,7 +16,6 @@ use crate::locks::Mutex;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::Access;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::catalog::LogsFolder;
 use crate::log::log::Log;
 use crate::log::single::reading::frames::tag_before;
 
@@ -91,13 +90,9 @@ impl LogProducers {
         }
     }
 
-    /// A table for compacting a log that no server has open. It reads all records that the saved table doesn't cover.
-    pub(in crate::log) fn without_server() -> LogProducers {
-        LogProducers::new(&ProducerBudget::new(u64::MAX, u64::MAX))
-    }
-
     /// Works with the table, and loads it first if need be. Every append to the log has to happen in here.
     pub(crate) fn with_table<T>(&self, log: &Log, work: impl FnOnce(&mut LoadedTable) -> T) -> T {
+        log.has_producer_table.store(true, Ordering::Relaxed);
         let mut cell = self.cell.lock();
         // After a failed write or close, recovery may have found another end.
         cell.take_if(|loaded| loaded.end != log.append_offset());
@@ -129,8 +124,13 @@ impl LogProducers {
 
 /// For a standalone server. These may sync the log, so it may reject appends afterwards.
 impl LogProducers {
-    /// Saves the table at the log's first producer, after a scan, and after each `dedup_bytes` of frames. Returns
-    /// whether it has tried to save.
+    /// Saves the table at the log's first producer. Call it before that append is acknowledged: only the file tells the
+    /// next start that the log has producers, and a kill may follow at once.
+    pub(crate) fn save_if_first(&self, log: &Log) {
+        self.save_if(log, |it| it.saved_end.is_none() && it.unsaved_bytes >= it.due_bytes);
+    }
+
+    /// Saves the table after a scan, and after each `dedup_bytes` of frames. Returns whether it has tried to save.
     pub(crate) fn save_if_due(&self, log: &Log) -> bool {
         self.save_if(log, |loaded| loaded.unsaved_bytes >= loaded.due_bytes)
     }
@@ -144,9 +144,6 @@ impl LogProducers {
     /// Completes the table, and makes it durable up to the log's end. Unlike the other saves, this one returns its
     /// error, so that the pass doesn't run.
     pub(crate) fn save_before_compaction(&self, log: &Log) -> Result<(), LogError> {
-        if !may_have_file(log)? {
-            return Ok(());
-        }
         self.rebuild_beside(log, |_, _| ())?;
         self.with_table(log, |loaded| {
             if !loaded.has_producers() {
@@ -210,13 +207,8 @@ impl LogProducers {
     }
 }
 
-/// Until there is `logs/`, the Go program may open the directory, and takes every file for a segment's.
-fn may_have_file(log: &Log) -> Result<bool, LogError> {
-    Ok(log.dir().as_named().is_some() || LogsFolder::of(log.dir()).exists()?)
-}
-
 fn sync_and_save(loaded: &mut LoadedTable, log: &Log, must_sync: bool) -> Result<(), LogError> {
-    if !may_have_file(log)? || log.permanent_rejection().is_some() {
+    if log.permanent_rejection().is_some() {
         return Ok(());
     }
     loaded.rebuild(log)?;
@@ -227,7 +219,7 @@ fn sync_and_save(loaded: &mut LoadedTable, log: &Log, must_sync: bool) -> Result
 }
 
 /// No append depends on a save, so a failure is only logged. A full disk has its own warning.
-fn report(saved: Result<(), LogError>) {
+pub(super) fn report(saved: Result<(), LogError>) {
     match saved {
         Err(error) if !error.is_full_disk() => {
             tracing::warn!(%error, "saving a producer table failed: a restart may forget its older producers");

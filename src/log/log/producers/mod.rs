@@ -4,11 +4,13 @@
 //! - `key_ring`: the idempotency keys of a table
 //! - `file`, `scan`: a saved table, and reading a table from a file and from frames
 //! - `transfer`: giving the table to a copy of the log
+//! - `unserved`: keeping the saved table usable while a command or the library writes the log
 //! - `loaded`: a table in memory, and how much of it is saved
 //! - `budget`, `log_producers`: the memory of all tables, and the table of one log
 //!
 //! Invariants
-//! - Whoever writes a log keeps its table, and the table outlives the log's open files.
+//! - A server keeps the table of each log that it writes, and the table outlives the log's open files.
+//! - A saved table is completed from the frames after it, however many they are.
 //! - A saved table is never ahead of the records that a start keeps.
 //! - A saved table counts only if the log still has the record that it ends with, and all records after it.
 //! - Records are compacted only once a saved table covers them, since their frames are gone afterwards.
@@ -24,6 +26,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 pub(in crate::log) mod transfer;
+pub(super) mod unserved;
 
 pub(crate) use self::batch::{Claim, Content, KEY_EPOCH, SEQUENCE_MODULUS};
 pub(crate) use self::budget::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};

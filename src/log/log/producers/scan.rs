@@ -19,11 +19,7 @@ pub(super) struct Older {
 }
 
 /// The saved table, if it fits the log up to `end`, and the bytes of the frames between them. Any other is removed.
-pub(super) fn read_saved(
-    log: &Log,
-    end: Offset,
-    dedup_bytes: u64,
-) -> Result<Option<(SavedTable, u64)>, LogError> {
+pub(super) fn read_saved(log: &Log, end: Offset) -> Result<Option<(SavedTable, u64)>, LogError> {
     let Some(saved) = SavedTable::read(log.dir())? else { return Ok(None) };
     let lowest = log.first_local();
     let reason = if saved.end > end {
@@ -36,10 +32,7 @@ pub(super) fn read_saved(
         "it ends with another record than the log has there"
     } else {
         let n_bytes = frame_bytes(log, saved.end..end)?;
-        if n_bytes <= dedup_bytes.saturating_mul(2) {
-            return Ok(Some((saved, n_bytes)));
-        }
-        "too many records follow it"
+        return Ok(Some((saved, n_bytes)));
     };
     discard(log.dir(), reason).map(|()| None)
 }
@@ -67,7 +60,7 @@ pub(super) fn read_older(log: &Log, end: Offset, dedup_bytes: u64) -> Result<Old
 }
 
 fn read_once(log: &Log, end: Offset, dedup_bytes: u64) -> Result<Older, LogError> {
-    if let Some((saved, _)) = read_saved(log, end, dedup_bytes)? {
+    if let Some((saved, _)) = read_saved(log, end)? {
         let mut table = saved.to_table();
         if scan(log, saved.end..end, &mut table)? {
             return Ok(Older { table, has_file: true });
@@ -130,7 +123,7 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
 }
 
 /// The bytes that the frames of a range take.
-fn frame_bytes(log: &Log, range: Range<Offset>) -> Result<u64, LogError> {
+pub(super) fn frame_bytes(log: &Log, range: Range<Offset>) -> Result<u64, LogError> {
     let mut n_bytes = 0;
     for segment in log.view().segments().iter() {
         let start = range.start.max(segment.base);

@@ -18,9 +18,7 @@ fn record(value: &[u8]) -> NewRecord<'_> {
     NewRecord { timestamp_us: Some(1_700_000_000_000_000), ..NewRecord::new(value) }
 }
 
-/// A log that may have a saved table.
 fn open(dir: &Path) -> Log {
-    fs::create_dir_all(dir.join("logs")).unwrap();
     Log::open(dir, LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() }).unwrap()
 }
 

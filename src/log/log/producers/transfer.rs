@@ -1,9 +1,11 @@
-//! Gives a log's producer table to a copy: to every snapshot, and to the backup or restore of a compacted log.
+//! Gives a log's producer table to a copy: to every snapshot, and to the backup or restore of a log with producers.
 //!
-//! A restored plain log finds its producers by reading its frames. A compacted log no longer has all of those, so
-//! without the table a retry would look new, and put an old value over a newer one.
+//! Without the table, a restored log would know only the producers of its newest frames. An older retry would look new,
+//! and in a compacted log put an old value over a newer one.
 
+use super::budget::DEFAULT_DEDUP_BYTES;
 use super::file::SavedTable;
+use super::scan::frame_bytes;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::LogError;
 use crate::log::log::Log;
@@ -27,10 +29,21 @@ pub(in crate::log) fn export(dir: &LogDir, view: &View) -> Result<Vec<u8>, LogEr
     }
 }
 
-/// Whether a copy is compacted, and has no table that covers the compacted records.
-pub(in crate::log) fn is_needed(copy: &Log) -> Result<bool, LogError> {
-    let is_compacted = copy.view().segments().compacted_to().0 > 0;
-    Ok(is_compacted && export(copy.dir(), copy.view())?.is_empty())
+/// Whether a copy should ask its source for the table. `may_have_producers` says that its newest frames have some, or
+/// that it lacks the source's oldest frames.
+///
+/// A table that fits is replaced only once it is far behind, so that a restored server has few frames to scan.
+pub(in crate::log) fn is_needed(copy: &Log, may_have_producers: bool) -> Result<bool, LogError> {
+    let Some(bytes) = SavedTable::read_bytes(copy.dir())? else {
+        return Ok(may_have_producers || copy.view().segments().compacted_to().0 > 0);
+    };
+    match SavedTable::decode(&bytes) {
+        Some(saved) if fits(&saved, copy.view())? => {
+            let behind = frame_bytes(copy, saved.end..copy.append_offset());
+            Ok(!behind.is_ok_and(|n_bytes| n_bytes <= DEFAULT_DEDUP_BYTES))
+        }
+        _ => Ok(true),
+    }
 }
 
 /// Durably saves the source's table for a copy, without the batches beyond the copy's end. A table that doesn't fit

@@ -14,7 +14,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{CommitPolicy, EntryId, LogConfig, LogError, Offset, SyncPolicy};
-use crate::log::catalog::LogsFolder;
+use crate::log::catalog::{CatalogFile, LogsFolder};
 use crate::log::checking::losses;
 use crate::log::log::Log;
 use crate::log::single::writing::writer::Role;
@@ -248,22 +248,36 @@ impl MemberLog {
         Ok((dir, lock))
     }
 
-    /// Removes what a crash has left of an earlier attempt to make a log. Rejects a directory with records, named logs
-    /// or cursors.
+    /// Removes what a crash has left of an earlier attempt to make a log, and what a standalone server or a restore has
+    /// left without storing anything. Rejects a directory with records, named logs or cursors.
     pub(in crate::log) fn remove_empty_log(dir: &LogDir) -> Result<(), LogError> {
-        let has_records = || Err(LogError::HasRecords { dir: dir.path.clone() });
-        if LogsFolder::of(dir).exists()? {
-            return has_records();
-        }
-        for segment in dir.list()?.segments {
+        let folder = LogsFolder::of(dir);
+        let catalog_path = CatalogFile::new(folder.clone()).path();
+        let segments = dir.list()?.segments;
+        let mut is_used = false;
+        for segment in segments.iter().filter(|segment| segment.has_store) {
             let path = dir.store_path(segment.base);
             let failed = |error| LogError::io("stat", &path, error);
-            if segment.has_store && dir.fs.identify(&path).map_err(failed)?.1 > 0 {
-                return has_records();
-            }
-            dir.remove_segment(segment)?;
+            is_used |= dir.fs.identify(&path).map_err(failed)?.1 > 0;
         }
-        Ok(())
+        let has_folder = folder.exists()?;
+        if has_folder {
+            // An earlier attempt makes no such folder, so a later start is that of a log whose records were removed.
+            is_used |= segments.iter().any(|segment| segment.base > Offset(0))
+                || !folder.list()?.is_empty()
+                || !CatalogFile::read_at(&folder.dir, &catalog_path)
+                    .is_ok_and(|catalog| catalog.is_none_or(|catalog| catalog.is_unused()));
+        }
+        if is_used {
+            return Err(LogError::HasRecords { dir: dir.path.clone() });
+        }
+
+        if has_folder {
+            // All nodes of a cluster have to begin with the same catalog.
+            folder.dir.remove_if_there(&catalog_path)?;
+            folder.end_copy()?;
+        }
+        segments.into_iter().try_for_each(|segment| dir.remove_segment(segment))
     }
 }
 

@@ -86,6 +86,7 @@ impl GroupWriter {
                 || jobs.iter().any(|job| job.append.origin().transaction != 0);
             let results = if syncs { self.load.count(write) } else { write() };
             drop(commit);
+            slot.producers.save_if_first(log);
 
             debug_assert!(
                 results.iter().flatten().all(|receipt| is_as_durable_as_told(log, receipt)),
