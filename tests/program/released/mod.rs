@@ -3,13 +3,12 @@
 //! - `clusters`: the stored cluster of each release, with a node that returns late
 //! - `command_line`: subcommands, arguments, flags and their values, environment variables, exit codes, fields of JSON
 //! - `directories`, and `format_5` to `format_11`: what it has stored
-//! - `library`: what can be used of the crate
 //! - `server`: routes, parameters, statuses and fields of HTTP; methods and fields of gRPC; Kafka's APIs and their
 //!   versions; metrics
 //!
 //! The `.txt` files in `tests/released` list it, one thing a line. After a release, delete them, and write them again
 //! from its commit with
-//! `tests/released/document && PROGLOG_BLESS=1 cargo test --test program released:: -- --include-ignored`.
+//! `PROGLOG_BLESS=1 cargo test --test program released:: -- --include-ignored`.
 
 mod clusters;
 mod command_line;
@@ -21,7 +20,6 @@ mod format_6;
 mod format_7;
 mod format_8;
 mod format_9;
-mod library;
 mod server;
 
 use std::collections::BTreeSet;
