@@ -127,7 +127,9 @@ impl fmt::Debug for Token {
 
 fn read(path: &Path) -> Result<AsciiMetadataValue, BadToken> {
     let secret = read_secret(path)?;
-    value(&decode(secret.expose()).map_err(|_| BadToken::NoToken)?)
+    let text = decode(secret.expose())
+        .map_err(|reason| FileError::NotText { path: path.into(), reason: reason.to_string() })?;
+    value(&text)
 }
 
 fn value(token: &str) -> Result<AsciiMetadataValue, BadToken> {

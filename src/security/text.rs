@@ -1,4 +1,4 @@
-//! Text files as editors save them: in UTF-8 or UTF-16, with or without a byte-order mark, with any line ends.
+//! Text files as editors save them: in UTF-8, or in UTF-16 with a byte-order mark, and with any line ends.
 
 use std::borrow::Cow;
 use std::path::Path;

@@ -3,18 +3,23 @@
 //! No line of JSON or base64 can begin with a mark, so it is removed from the start of each line, not only of the first
 //! one: files that were joined have marks in the middle.
 
-/// The mark in UTF-8.
-const MARK: &[u8] = b"\xef\xbb\xbf";
+use encoding_rs::{Encoding, UTF_8};
 
 const UTF_16: &str = "the text is in UTF-16, not in UTF-8: save it as UTF-8, or convert it with \
                       `iconv -f UTF-16 -t UTF-8`";
 
 /// Strips the mark from `line`. UTF-16 is rejected, since it can't be split into lines at single bytes.
 pub(crate) fn without_mark(line: &[u8]) -> Result<&[u8], String> {
-    match line {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] => Err(UTF_16.to_owned()),
-        _ => Ok(line.strip_prefix(MARK).unwrap_or(line)),
+    match Encoding::for_bom(line) {
+        Some((encoding, n_bytes)) if encoding == UTF_8 => Ok(&line[n_bytes..]),
+        None if !begins_like_utf_16(line) => Ok(line),
+        _ => Err(UTF_16.to_owned()),
     }
+}
+
+/// Whether one of the first two bytes is a NUL, as in an ASCII character in UTF-16.
+fn begins_like_utf_16(text: &[u8]) -> bool {
+    matches!(text, [0, 1..=0xff, ..] | [1..=0xff, 0, ..])
 }
 
 const COMPRESSED: &str = "the file is compressed: append what `zcat`, `zstdcat` or `xzcat` prints";
@@ -27,7 +32,9 @@ const XZ: [u8; 6] = [0xfd, b'7', b'z', b'X', b'Z', 0];
 ///
 /// A mark in UTF-8 is accepted and kept, since plain lines are stored byte for byte.
 pub(crate) fn check_first_line(line: &[u8]) -> Result<(), String> {
-    let is_utf_16 = matches!(line, [0xff, 0xfe, 1..=0xff, 0, ..] | [0xfe, 0xff, 0, 1..=0xff, ..]);
+    let is_utf_16 = Encoding::for_bom(line).is_some_and(|(encoding, n_bytes)| {
+        encoding != UTF_8 && begins_like_utf_16(&line[n_bytes..])
+    });
     let is_compressed = [&GZIP[..], &ZSTD, &XZ].iter().any(|start| line.starts_with(start));
     let reason = is_utf_16.then_some(UTF_16).or_else(|| is_compressed.then_some(COMPRESSED));
     reason.map_or(Ok(()), |reason| {
@@ -45,7 +52,7 @@ mod tests {
         for text in [b"{}".as_slice(), b"", b"{", b"\xff"] {
             assert_eq!(without_mark(text), Ok(text));
         }
-        for text in [b"\xff\xfe{\0".as_slice(), b"\xfe\xff\0{", b"{\0}\0", b"\0{\0}", b"\0"] {
+        for text in [b"\xff\xfe{\0".as_slice(), b"\xfe\xff\0{", b"{\0}\0", b"\0{\0}"] {
             assert!(without_mark(text).expect_err("UTF-16").contains("UTF-16"), "{text:?}");
         }
     }

@@ -67,7 +67,7 @@ fn with_config(
     let root = without_environment(command.clone());
     let mut file = ConfigReader { path: path.into(), text, root, lines: BTreeMap::new() };
     let table = DeTable::parse(text)
-        .map_err(|error| file.malformed(error.span().unwrap_or_default(), error.message()))?;
+        .map_err(|error| file.failure(error.span().unwrap_or_default(), error.message()))?;
     let command = file.apply(command, table.get_ref(), &mut Vec::new())?;
     Ok((command, ConfigFile { path: file.path, lines: file.lines }))
 }
@@ -214,16 +214,6 @@ impl ConfigReader<'_> {
 
     fn bad(&self, span: Range<usize>, name: &str, subcommands: &[String], reason: &str) -> Failure {
         self.failure(span, &format!("bad value for `{}`: {reason}", dotted(subcommands, name)))
-    }
-
-    /// The failure for a file that isn't valid TOML.
-    fn malformed(&self, span: Range<usize>, message: &str) -> Failure {
-        let line = self.text.lines().nth(self.line(&span) - 1).unwrap_or_default();
-        let failure = self.failure(span, message);
-        match file_text::strange_character(line) {
-            Some(hint) => failure.hint(hint),
-            None => failure,
-        }
     }
 
     fn failure(&self, span: Range<usize>, message: &str) -> Failure {

@@ -35,7 +35,7 @@ impl Properties {
         let latin1 = |_| Cow::Owned(bytes.iter().copied().map(char::from).collect());
         let text = decode(bytes).unwrap_or_else(latin1).replace("\r\n", "\n");
         if text.contains('\0') {
-            return Err("it isn't a text file".to_owned());
+            return Err("it isn't a text file: save it as UTF-8".to_owned());
         }
         let mut lines = (1..).zip(text.split(['\n', '\r']).map(|line| line.trim_matches(BLANKS)));
         let mut properties = BTreeMap::new();

@@ -23,14 +23,14 @@ pub enum TlsError {
         path: PathBuf,
     },
     /// A file holds no certificate.
-    #[error("there is no certificate in {}: it has to have a PEM block `BEGIN CERTIFICATE`", path.display())]
+    #[error("there is no certificate in {}: it has to have a PEM block `BEGIN CERTIFICATE`, and be saved as UTF-8", path.display())]
     NoCertificate {
         /// The file.
         path: PathBuf,
     },
     /// A file holds no private key.
     #[error(
-        "there is no private key in {}: it has to have a PEM block `BEGIN PRIVATE KEY`, not an encrypted one",
+        "there is no private key in {}: it has to have a PEM block `BEGIN PRIVATE KEY`, not an encrypted one, and be saved as UTF-8",
         path.display()
     )]
     NoKey {

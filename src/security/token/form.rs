@@ -7,8 +7,8 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-
-use crate::text_file::decode;
+use data_encoding::HEXLOWER_PERMISSIVE;
+use encoding_rs::UTF_8;
 
 /// The form of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ impl Form {
     pub(super) fn of(bytes: &[u8]) -> Form {
         let text = ascii(bytes);
         // A secret may happen to start like JSON, but its other bytes are no text.
-        let is_text = decode(bytes).is_ok() || has_json_key(&text);
+        let is_text = is_text(bytes) || has_json_key(&text);
         match text.trim_start().as_bytes() {
             _ if text.contains("BEGIN PGP ") => Form::Foreign(PGP),
             _ if text.contains("-----BEGIN ") => Form::Pem,
@@ -55,6 +55,17 @@ impl Form {
             _ => foreign(bytes, &text).map_or(Form::Secret, Form::Foreign),
         }
     }
+}
+
+/// Whether the bytes are a text in UTF-8, UTF-16 or UTF-32, with or without a byte-order mark.
+fn is_text(bytes: &[u8]) -> bool {
+    let (_, _, has_errors) = UTF_8.decode(bytes);
+    !has_errors || is_wide(bytes)
+}
+
+/// Whether the bytes have as many NULs as a text in UTF-16 or UTF-32. Random bytes have far fewer.
+fn is_wide(bytes: &[u8]) -> bool {
+    bytes.iter().filter(|byte| **byte == 0).count() * 4 > bytes.len()
 }
 
 /// Recognizes keys and certificates in forms that aren't supported.
@@ -118,6 +129,7 @@ fn kind_of_bytes(bytes: &[u8]) -> Option<&'static str> {
         // An uncompressed point on a curve of 256 bits: a public key for ECDSA.
         [4, ..] if bytes.len() == 65 => Some(BARE),
         _ if is_der(bytes) || ALGORITHMS.iter().any(|algorithm| has(algorithm)) => Some(DER),
+        _ if is_der_as_text(bytes) => Some(DER),
         _ => None,
     }
 }
@@ -133,12 +145,20 @@ fn is_der(bytes: &[u8]) -> bool {
     }
 }
 
+/// Whether the bytes are DER that was saved as a text, as PowerShell's `>` does. That keeps only the bytes which are
+/// ASCII, such as the first three of an algorithm's identifier.
+fn is_der_as_text(bytes: &[u8]) -> bool {
+    let is_start = |window: &[u8]| ALGORITHMS.iter().any(|algorithm| algorithm.starts_with(window));
+    is_text(bytes) && ascii(bytes).as_bytes().windows(3).any(is_start)
+}
+
 /// Decodes each word of a text, and all words joined, from base64 and from hexadecimal.
 fn encoded(text: &str) -> Vec<Vec<u8>> {
     let is_of_word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '-' | '_');
     let whole: String = text.chars().filter(|c| is_of_word(*c)).collect();
     let words = text.split(|c| !is_of_word(c)).chain([whole.as_str()]);
-    let decoded = words.flat_map(|word| [from_base64(word), from_hexadecimal(word)]);
+    let decoded = words
+        .flat_map(|word| [from_base64(word), HEXLOWER_PERMISSIVE.decode(word.as_bytes()).ok()]);
     decoded.flatten().collect()
 }
 
@@ -148,31 +168,33 @@ fn from_base64(word: &str) -> Option<Vec<u8>> {
     STANDARD_NO_PAD.decode(&word[..word.len() / 4 * 4]).ok()
 }
 
-fn from_hexadecimal(word: &str) -> Option<Vec<u8>> {
-    let (pairs, rest) = word.as_bytes().as_chunks::<2>();
-    let byte = |pair: &[u8; 2]| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok();
-    if rest.is_empty() { pairs.iter().map(byte).collect() } else { None }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::security::testing::TestDir;
 
-    /// Returns the file of a key in all kinds of wrong encodings and damages.
+    /// Returns a text in UTF-8, UTF-16 and UTF-32, in both byte orders, with and without a byte-order mark.
+    fn encodings(text: &str) -> Vec<Vec<u8>> {
+        let encode = |text: String| {
+            [
+                text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+                text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+                text.chars().map(u32::from).flat_map(u32::to_le_bytes).collect(),
+                text.chars().map(u32::from).flat_map(u32::to_be_bytes).collect(),
+                text.into_bytes(),
+            ]
+        };
+        [text.to_owned(), format!("\u{feff}{text}")].into_iter().flat_map(encode).collect()
+    }
+
+    /// Returns the file of a key with all kinds of damages.
     fn damages(pem: &str) -> Vec<(&'static str, Vec<u8>)> {
-        let utf16 =
-            |text: &str, unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect();
         let body: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
         let der = base64::engine::general_purpose::STANDARD.decode(&body).expect("base64");
         let hex: String = der.iter().map(|byte| format!("{byte:02x}")).collect();
         let colons: String = der.iter().map(|byte| format!("{byte:02X}:")).collect();
         vec![
             ("as it is", pem.into()),
-            ("UTF-16 LE", utf16(&format!("\u{feff}{pem}"), u16::to_le_bytes)),
-            ("UTF-16 BE", utf16(&format!("\u{feff}{pem}"), u16::to_be_bytes)),
-            ("UTF-16 without a mark", utf16(pem, u16::to_le_bytes)),
-            ("UTF-32", pem.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect()),
             ("spaces", pem.replace('-', " - ").into()),
             ("long dashes", pem.replace("--", "\u{2014}").into()),
             ("one line", pem.replace('\n', "").replace("-----", "").into()),
@@ -198,6 +220,11 @@ mod tests {
                 let pem = std::fs::read_to_string(&file).expect("PEM");
                 for (damage, bytes) in damages(&pem) {
                     assert_ne!(Form::of(&bytes), Form::Secret, "{damage}: {}", file.display());
+                    // A shell that saves a program's output as text takes its bytes for characters of a code page.
+                    let (text, ..) = encoding_rs::WINDOWS_1252.decode(&bytes);
+                    for saved in encodings(&text) {
+                        assert_ne!(Form::of(&saved), Form::Secret, "{damage}: {saved:x?}");
+                    }
                 }
             }
         }
@@ -220,13 +247,23 @@ mod tests {
             ("untrusted comment: minisign public key\nRWQf6L".into(), DAMAGED),
             (format!("04{}", "5a".repeat(64)), BARE),
         ] {
-            assert_eq!(Form::of(text.as_bytes()), Form::Foreign(kind), "{text}");
-            let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-            assert_eq!(Form::of(&utf16), Form::Foreign(kind), "{text}");
+            for bytes in encodings(&text) {
+                assert_eq!(Form::of(&bytes), Form::Foreign(kind), "{text}: {bytes:x?}");
+            }
         }
         let latin1 = b"{\"keys\": [{\"kty\": \"OKP\", \"kid\": \"m\xfcller\"}]}";
         assert_eq!(Form::of(latin1), Form::Jwks, "the parser of JWKS files says what is wrong");
         assert_eq!(Form::of(b"\xef\xbb\xbf  {\"keys\": ["), Form::Jwks);
+    }
+
+    #[test]
+    fn json_is_never_a_secret_in_any_encoding() {
+        for text in [r#"{"keys": [{"kty": "OKP"}]}"#, r#"{"keys": [], "issuer": "müller"}"#, "{}\0"]
+        {
+            for bytes in encodings(text) {
+                assert_eq!(Form::of(&bytes), Form::Jwks, "{bytes:x?}");
+            }
+        }
     }
 
     #[test]
@@ -241,10 +278,14 @@ mod tests {
             b"correct horse battery staple and more",
             b"the private key of our public test system",
             b"{\xff\xfe and so on",
+            b"{\0\x9c\x06\x03+ and so on",
             b"0*and forty-two bytes that are no sequence",
             b"",
         ] {
             assert_eq!(Form::of(secret), Form::Secret, "{}", String::from_utf8_lossy(secret));
+        }
+        for secret in encodings(&text) {
+            assert_eq!(Form::of(&secret), Form::Secret, "{secret:x?}");
         }
     }
 }

@@ -281,8 +281,10 @@ mod tests {
     fn ids_are_optional_and_so_is_the_set() {
         let read_one = read(&ed("")).expect("a key");
         assert_eq!((read_one.keys.len(), read_one.keys[0].kid.as_deref()), (1, None));
-        let utf16: Vec<u8> = set(&[ed("")]).encode_utf16().flat_map(u16::to_be_bytes).collect();
+        let marked = format!("\u{feff}{}", set(&[ed("")]));
+        let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
         assert!(Jwks::parse(&utf16).is_ok_and(|set| set.usable().is_ok()));
+        assert!(Jwks::parse(&utf16[2..]).is_err_and(|it| it.ends_with("save the file as UTF-8")));
     }
 
     #[test]

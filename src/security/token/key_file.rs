@@ -83,7 +83,10 @@ pub(super) fn one_block(bytes: &[u8]) -> Result<Pem, String> {
     let mut blocks = blocks.map_err(|error| format!("broken PEM: {error}"))?;
     match (blocks.pop(), blocks.len()) {
         (Some(block), 0) => Ok(block),
-        (None, _) => Err("broken PEM: no line is `-----BEGIN ...-----`".into()),
+        (None, _) => Err(
+            "broken PEM: no line is `-----BEGIN ...-----`; export it again, and save it as UTF-8"
+                .into(),
+        ),
         (Some(_), more) => Err(format!("has {} PEM blocks, not one", more + 1)),
     }
 }

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::super::request_error::RequestError;
+use crate::text::byte_order_mark::without_mark;
 
 const EXPECTED: &str = "it in UTF-8: `iconv -t UTF-8` converts a file, and PowerShell writes one with `Out-File -Encoding utf8`";
 
@@ -21,16 +22,9 @@ pub(super) fn check(parameters: &str) -> Result<(), RequestError> {
 
 /// Removes the byte order mark, which some programs write at the start of a file in UTF-8. Rejects UTF-16.
 pub(super) fn without_byte_order_mark(body: &Bytes) -> Result<Bytes, RequestError> {
-    if body.starts_with(b"\xEF\xBB\xBF") {
-        return Ok(body.slice(3..));
-    }
-    let is_utf16 = body.starts_with(b"\xFF\xFE") || body.starts_with(b"\xFE\xFF");
-    // In UTF-16, every other byte of plain letters is 0. Text in UTF-8 has no such bytes.
-    let is_half_zeros = body.get(..2).is_some_and(|start| (start[0] == 0) != (start[1] == 0));
-    if is_utf16 || is_half_zeros {
-        return Err(not_utf8("it is in UTF-16, but it must be UTF-8".to_owned()));
-    }
-    Ok(body.clone())
+    let text = without_mark(body)
+        .map_err(|_| not_utf8("it is in UTF-16, but it must be UTF-8".to_owned()))?;
+    Ok(body.slice_ref(text))
 }
 
 fn not_utf8(reason: String) -> RequestError {
