@@ -11,8 +11,7 @@ use crate::security::CredentialKind;
 
 /// A server's hint, for the command line. A caller without credentials needs flags, where the server names headers.
 pub(crate) fn hint_with_flags(hint: &str) -> &str {
-    // Older servers write the header's name in lower case.
-    if hint.eq_ignore_ascii_case(CredentialKind::Missing.hint()) {
+    if hint == CredentialKind::Missing.hint() {
         return "use a password with --user, a token with --token-file, or a certificate with --client-cert";
     }
     hint

@@ -1,6 +1,5 @@
 //! `proglog token issue`: signs a token for a subject with a key from a file.
 
-use std::env;
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -23,8 +22,7 @@ Prints the token and nothing else. Anyone who has it counts as the subject until
 can't be revoked: keep --ttl short.
 
 The key is a PEM private key (Ed25519, P-256, RSA) or a secret for HS256 of at least 32 bytes, in a file
-that only its owner can read. If PROGLOG_SIGNING_KEY is unset, PROGLOG_KEY names that file. Prefer the
-former, because `append` takes PROGLOG_KEY for the key of each record.
+that only its owner can read.
 
 Examples:
   proglog token issue --sub root --ttl 1h --key token.key
@@ -43,7 +41,7 @@ pub(super) struct IssueArgs {
     ttl: Duration,
 
     /// The file with the key that signs the token
-    #[arg(long, env = key_variable(), value_name = "FILE")]
+    #[arg(long, env = "PROGLOG_SIGNING_KEY", value_name = "FILE")]
     key: PathBuf,
 
     /// The audience: who may accept the token
@@ -57,16 +55,6 @@ pub(super) struct IssueArgs {
     /// The id of the key, for servers that have several keys
     #[arg(long, env = "PROGLOG_KID", value_name = "ID")]
     kid: Option<String>,
-}
-
-const KEY_VARIABLE: &str = "PROGLOG_SIGNING_KEY";
-/// The older name of the variable. `append` uses it for the key of records, so this command prefers the new one.
-const OLD_KEY_VARIABLE: &str = "PROGLOG_KEY";
-
-/// The variable to read: the older one only if the other isn't set.
-fn key_variable() -> &'static str {
-    let is_set = |name| env::var_os(name).is_some_and(|value| !value.is_empty());
-    if is_set(OLD_KEY_VARIABLE) && !is_set(KEY_VARIABLE) { OLD_KEY_VARIABLE } else { KEY_VARIABLE }
 }
 
 /// Prints a new token.

@@ -91,7 +91,6 @@ pub(super) enum TopicsCommand {
 pub(super) enum TopicOrder {
     Name,
     Partitions,
-    #[value(alias = "offsets")]
     Records,
     Size,
 }
