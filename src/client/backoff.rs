@@ -1,6 +1,5 @@
 //! Exponential backoff with jitter, up to a deadline.
 
-use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -26,7 +25,7 @@ impl Backoff {
     pub(super) fn next_attempt(&mut self, requested: Option<Duration>) -> Option<Instant> {
         let now = Instant::now();
         let spent = now - *self.started.get_or_insert(now);
-        let own = with_jitter(self.delay.min(self.config.max_pause), random_fraction());
+        let own = with_jitter(self.delay.min(self.config.max_pause), fastrand::f64());
         let delay = own.max(requested.unwrap_or_default().min(self.config.max_pause));
         self.delay = self.delay.saturating_mul(2).min(self.config.max_pause);
         if self.config.total.is_zero() || spent.saturating_add(delay) > self.config.total {
@@ -44,11 +43,6 @@ impl Backoff {
 /// Scales a delay to 50 to 100 % of its length. `fraction` is random, from 0 to 1.
 fn with_jitter(delay: Duration, fraction: f64) -> Duration {
     delay.mul_f64(0.5 + fraction / 2.0)
-}
-
-/// Returns a random number from 0 to 1. The random seeds of the standard library's hashers are good enough here.
-fn random_fraction() -> f64 {
-    RandomState::new().hash_one(0) as f64 / u64::MAX as f64
 }
 
 #[cfg(test)]
@@ -100,6 +94,5 @@ mod tests {
         let second = Duration::from_secs(1);
         assert_eq!(with_jitter(second, 0.0), second / 2);
         assert_eq!(with_jitter(second, 1.0), second);
-        assert_ne!(random_fraction(), random_fraction());
     }
 }

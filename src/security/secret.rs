@@ -1,14 +1,15 @@
 //! Secret bytes, such as a private key.
 
 use std::fmt;
-use std::hint::black_box;
 use std::path::Path;
+
+use zeroize::Zeroizing;
 
 use super::exposure::exposure;
 use super::file::{self, FileError};
 
 /// Secret bytes. They are never printed, and are zeroized on drop (best effort).
-pub struct Secret(Vec<u8>);
+pub struct Secret(Zeroizing<Vec<u8>>);
 
 /// Reads a secret from a file. Only its owner may have access, or the group or service that root or systemd gave it to.
 ///
@@ -23,7 +24,7 @@ pub fn read_secret(path: &Path) -> Result<Secret, FileError> {
 /// secret, if they are.
 pub(crate) fn read_shared_secret(path: &Path) -> Result<(Secret, Option<FileError>), FileError> {
     let (bytes, access) = file::read(path)?;
-    Ok((Secret(bytes), exposure(path, access)))
+    Ok((bytes.into(), exposure(path, access)))
 }
 
 impl Secret {
@@ -36,7 +37,7 @@ impl Secret {
 
 impl From<Vec<u8>> for Secret {
     fn from(bytes: Vec<u8>) -> Secret {
-        Secret(bytes)
+        Secret(Zeroizing::new(bytes))
     }
 }
 
@@ -44,14 +45,6 @@ impl From<Vec<u8>> for Secret {
 impl PartialEq for Secret {
     fn eq(&self, other: &Secret) -> bool {
         self.0 == other.0
-    }
-}
-
-impl Drop for Secret {
-    fn drop(&mut self) {
-        self.0.fill(0);
-        // Without a use of the zeros, the compiler could leave out writing them.
-        black_box(&self.0);
     }
 }
 

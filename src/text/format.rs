@@ -4,6 +4,7 @@ use std::io::{self, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
 
 use super::template::Template;
 use crate::log::{Position, RecordRef};
@@ -86,22 +87,13 @@ impl RecordFormat {
         match self {
             RecordFormat::Value => out.write_all(record.value)?,
             RecordFormat::Base64 => out.write_all(STANDARD.encode(record.value).as_bytes())?,
-            RecordFormat::Hex => write_hex(record.value, out)?,
+            RecordFormat::Hex => out.write_all(HEXLOWER.encode(record.value).as_bytes())?,
             RecordFormat::Raw => return out.write_all(record.value),
             RecordFormat::Json => return json_record::write(record, out),
             RecordFormat::Template(template) => return template.write(record, delimiter, out),
         }
         out.write_all(&[delimiter])
     }
-}
-
-fn write_hex(bytes: &[u8], out: &mut impl Write) -> io::Result<()> {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digit = |nibble: u8| DIGITS[usize::from(nibble & 0xF)];
-    for byte in bytes {
-        out.write_all(&[digit(byte >> 4), digit(*byte)])?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytesize::ByteSize;
+use data_encoding::HEXLOWER_PERMISSIVE;
 
 use crate::log::{Header, SyncPolicy};
 use crate::text::time::parse_duration;
@@ -65,16 +66,12 @@ pub(crate) fn split_header(text: &[u8]) -> Option<Header> {
 /// Parses bytes in hex: `002a`, `00 2A`, `0x002a`, or `hex:002a` as the console shows them. The result isn't a `Vec`,
 /// which clap would take for a list of arguments.
 pub(crate) fn parse_hex(text: &str) -> Result<Box<[u8]>, String> {
-    let bad = || "use two hex digits for each byte, such as 0000002a".to_owned();
+    let bad = |_| "use two hex digits for each byte, such as 0000002a".to_owned();
     let text = text.trim();
     let digits = text.strip_prefix("0x").or_else(|| text.strip_prefix("hex:")).unwrap_or(text);
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let byte = |pair: &[u8]| match *pair {
-        [high, low] => u8::try_from(digit(high)? << 4 | digit(low)?).ok(),
-        _ => None,
-    };
-    let pairs = digits.split_whitespace().flat_map(|group| group.as_bytes().chunks(2));
-    pairs.map(byte).collect::<Option<_>>().ok_or_else(bad)
+    let groups = digits.split_whitespace().map(|it| HEXLOWER_PERMISSIVE.decode(it.as_bytes()));
+    let groups: Vec<_> = groups.collect::<Result<_, _>>().map_err(bad)?;
+    Ok(groups.concat().into())
 }
 
 /// Parses a number that can't be 0.

@@ -19,7 +19,6 @@ use clap::{Args, Subcommand};
 use self::append::AppendBenchArgs;
 use self::read::ReadBenchArgs;
 use self::report::BenchReport;
-use self::scratch_dir::ScratchDir;
 #[cfg(feature = "program")]
 use self::server::target::{ServerBench, Service};
 use self::workload::StopFlag;
@@ -114,7 +113,8 @@ pub(crate) fn run(
         }
     };
 
-    let scratch = ScratchDir::create(&context.dir)?;
+    let place = scratch_dir::place(&context.dir);
+    let scratch = scratch_dir::create(place)?;
     let dir = scratch.path();
     let (bench, fsync, comparisons) = match &args.command {
         BenchCommand::Append(args) => {
@@ -124,8 +124,8 @@ pub(crate) fn run(
         BenchCommand::Read(_) => ("read", None, read::run(&workload, dir, stop)?),
     };
 
-    let dir = dir.parent().unwrap_or(dir).display().to_string();
-    drop(scratch);
+    let dir = place.display().to_string();
+    scratch_dir::remove(scratch);
     BenchReport { bench, workload, fsync, dir, comparisons }.print(context, out)?;
     Ok(Exit::Done)
 }

@@ -9,6 +9,7 @@ use std::fmt::Write;
 use clap::builder::PossibleValue;
 use clap::{Arg, ArgAction, Command};
 use clap_mangen::roff::{Roff, roman};
+use textwrap::{Options, WordSplitter};
 
 /// Lines longer than this are hard to read, however wide the terminal is.
 const MAX_WIDTH: usize = 100;
@@ -185,22 +186,11 @@ fn row(text: &str) -> Part {
 
 /// Breaks text into lines of `width` columns. `first` starts the first line, `next` each of the others.
 fn filled(first: &str, next: &str, text: &str, width: usize) -> Vec<String> {
-    let mut lines = Vec::new();
-    let mut line = first.to_owned();
-    let mut is_started = false;
-    for word in text.split_whitespace() {
-        if is_started && line.chars().count() + 1 + word.chars().count() > width {
-            lines.push(std::mem::replace(&mut line, next.to_owned()));
-            is_started = false;
-        }
-        if is_started {
-            line.push(' ');
-        }
-        line.push_str(word);
-        is_started = true;
-    }
-    lines.push(line);
-    lines
+    // Flags and paths stay in one piece, so that they can be copied.
+    let whole_words =
+        Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    let lines = textwrap::wrap(text, whole_words.initial_indent(first).subsequent_indent(next));
+    lines.into_iter().map(String::from).collect()
 }
 
 /// Breaks a command into lines that end in a backslash, so that it can still be pasted into a shell.

@@ -3,10 +3,12 @@
 use std::io::{self, Write};
 
 use clap::ValueEnum;
+use indicatif::HumanCount;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 
 use crate::text::printable::printable;
+use crate::text::words::named_up_to;
 pub(crate) use crate::text::words::{binary_bytes, counted, exact_bytes, named, quoted};
 
 /// How results and errors are printed.
@@ -82,29 +84,14 @@ pub(crate) fn print_table<const N: usize>(
 
 /// `1234567` as `1,234,567`. Not for offsets, counts and limits, which users paste into flags.
 pub(crate) fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
+    HumanCount(number).to_string()
 }
 
 /// `partition 3`, `partitions 0, 2 and 5`. A long list ends with `and 990 more`.
 pub(crate) fn listed(noun: &str, numbers: &[u32]) -> String {
     const MAX_LISTED: usize = 20;
-    let mut words = Vec::from_iter(numbers.iter().take(MAX_LISTED).map(u32::to_string));
-    words.extend(
-        (numbers.len() > MAX_LISTED).then(|| format!("{} more", numbers.len() - MAX_LISTED)),
-    );
-    let last = words.pop().unwrap_or_default();
-    if words.is_empty() {
-        return format!("{noun} {last}");
-    }
-    format!("{noun}s {} and {last}", words.join(", "))
+    let names = Vec::from_iter(numbers.iter().map(u32::to_string));
+    named_up_to(noun, &names, MAX_LISTED).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -2,8 +2,9 @@
 //! values in messages that have no headers.
 
 use axum::http::header::{HeaderMap, HeaderName, HeaderValue};
-use opentelemetry::propagation::{Extractor, Injector, TextMapPropagator};
+use opentelemetry::propagation::TextMapPropagator;
 use opentelemetry::trace::TraceContextExt;
+use opentelemetry_http::{HeaderExtractor, HeaderInjector};
 use opentelemetry_sdk::propagation::TraceContextPropagator;
 use tracing::Span;
 use tracing_opentelemetry::OpenTelemetrySpanExt;
@@ -13,7 +14,7 @@ pub fn continue_from(span: &Span, headers: &HeaderMap) {
     if span.is_disabled() {
         return;
     }
-    let context = TraceContextPropagator::new().extract(&IncomingHeaders(headers));
+    let context = TraceContextPropagator::new().extract(&HeaderExtractor(headers));
     if context.span().span_context().is_valid() {
         // This fails if no spans are exported, and then it doesn't matter.
         let _ = span.set_parent(context);
@@ -24,8 +25,7 @@ pub fn continue_from(span: &Span, headers: &HeaderMap) {
 pub fn pass_on(headers: &mut HeaderMap) {
     let span = Span::current();
     if !span.is_disabled() {
-        TraceContextPropagator::new()
-            .inject_context(&span.context(), &mut OutgoingHeaders(headers));
+        TraceContextPropagator::new().inject_context(&span.context(), &mut HeaderInjector(headers));
     }
 }
 
@@ -59,29 +59,6 @@ impl TraceContext {
         };
         let headers = texts.into_iter().filter(|(_, text)| !text.is_empty()).filter_map(header);
         continue_from(span, &headers.collect());
-    }
-}
-
-struct IncomingHeaders<'a>(&'a HeaderMap);
-
-impl Extractor for IncomingHeaders<'_> {
-    fn get(&self, key: &str) -> Option<&str> {
-        self.0.get(key)?.to_str().ok()
-    }
-
-    fn keys(&self) -> Vec<&str> {
-        self.0.keys().map(HeaderName::as_str).collect()
-    }
-}
-
-struct OutgoingHeaders<'a>(&'a mut HeaderMap);
-
-impl Injector for OutgoingHeaders<'_> {
-    fn set(&mut self, key: &str, value: String) {
-        let name = HeaderName::from_bytes(key.as_bytes());
-        if let (Ok(name), Ok(value)) = (name, HeaderValue::try_from(value)) {
-            self.0.insert(name, value);
-        }
     }
 }
 

@@ -1,39 +1,29 @@
 //! The directory that a benchmark works in: on the user's disk, never in a log, and removed afterwards.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
+
+use tempfile::TempDir;
 
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir::is_log;
 
-/// A directory that is removed with everything in it when this value is dropped.
-#[derive(Debug)]
-pub(crate) struct ScratchDir {
-    path: PathBuf,
+/// Where the directory is made: in `dir` if that exists and isn't a log, else next to it.
+pub(super) fn place(dir: &Path) -> &Path {
+    if dir.is_dir() && !is_log(dir) { dir } else { parent_of(dir) }
 }
 
-impl ScratchDir {
-    /// Creates a directory in `dir` if that exists and isn't a log, else next to it.
-    pub(crate) fn create(dir: &Path) -> Result<ScratchDir, Failure> {
-        let parent = if dir.is_dir() && !is_log(dir) { dir } else { parent_of(dir) };
-        let path = parent.join(format!(".proglog-bench-{}", std::process::id()));
-        // This fails if the directory exists, so nobody else's files are ever removed.
-        std::fs::create_dir(&path).map_err(|error| {
-            let failure = Failure::io("create", &path, &error);
-            failure.hint("name a directory on the disk to be measured with --dir")
-        })?;
-        Ok(ScratchDir { path })
-    }
-
-    pub(crate) fn path(&self) -> &Path {
-        &self.path
-    }
+/// Creates a new directory, which is removed with everything in it when it is dropped.
+pub(super) fn create(place: &Path) -> Result<TempDir, Failure> {
+    TempDir::with_prefix_in(".proglog-bench-", place).map_err(|error| {
+        let failure = Failure::io("create a directory in", place, &error);
+        failure.hint("name a directory on the disk to be measured with --dir")
+    })
 }
 
-impl Drop for ScratchDir {
-    fn drop(&mut self) {
-        if let Err(error) = std::fs::remove_dir_all(&self.path) {
-            tracing::warn!("can't remove {}: {error}; remove it by hand", self.path.display());
-        }
+/// Removes the directory, and warns if that fails, since it may be large.
+pub(super) fn remove(scratch: TempDir) {
+    if let Err(error) = scratch.close() {
+        tracing::warn!("can't remove the benchmark's directory: {error}; remove it by hand");
     }
 }
 
@@ -53,18 +43,13 @@ mod tests {
     fn it_is_never_inside_a_log_and_is_gone_afterwards() {
         let outer = tempfile::tempdir().expect("a directory");
         let dir = outer.path().join("data");
-        let scratch = ScratchDir::create(&dir).expect("beside a missing directory");
-        assert_eq!(scratch.path().parent(), Some(outer.path()));
-        drop(scratch);
+        assert_eq!(place(&dir), outer.path(), "beside a missing directory");
         std::fs::create_dir(&dir).expect("created");
-        let scratch = ScratchDir::create(&dir).expect("in an empty directory");
-        assert_eq!(scratch.path().parent(), Some(dir.as_path()));
-        assert!(ScratchDir::create(&dir).is_err(), "it exists");
-        drop(scratch);
+        assert_eq!(place(&dir), dir, "in an empty directory");
         std::fs::write(dir.join("0.store"), "").expect("written");
-        let scratch = ScratchDir::create(&dir).expect("beside a log");
+        let scratch = create(place(&dir)).expect("beside a log");
         assert_eq!(scratch.path().parent(), Some(outer.path()));
-        drop(scratch);
+        remove(scratch);
         assert_eq!(outer.path().read_dir().expect("read").count(), 1);
     }
 

@@ -17,7 +17,7 @@ use self::caller::{Caller, Callers};
 use self::report::ServerReport;
 use self::target::{ServerBench, Service};
 use super::floor;
-use super::scratch_dir::ScratchDir;
+use super::scratch_dir;
 use super::workload::{Measurement, StopFlag, Workload};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -65,11 +65,12 @@ impl ServerBench<'_> {
         context: &Context,
         stop: StopFlag<'_>,
     ) -> anyhow::Result<(Measurement, String)> {
-        let scratch = ScratchDir::create(&context.dir)?;
+        let place = scratch_dir::place(&context.dir);
+        let scratch = scratch_dir::create(place)?;
         let workload = self.workload(1, FLOOR_RECORDS.min(self.n_records));
         let measured = floor::append(&scratch.path().join("floor"), &workload, true, stop)?;
-        let dir = scratch.path().parent().unwrap_or(scratch.path()).display().to_string();
-        Ok((measured, dir))
+        scratch_dir::remove(scratch);
+        Ok((measured, place.display().to_string()))
     }
 }
 

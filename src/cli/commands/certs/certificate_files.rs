@@ -5,9 +5,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use tempfile::NamedTempFile;
+
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::temporary_file::TemporaryFile;
+use crate::cli::system::temporary_file;
 
 const MODE_OF_CERTIFICATES: u32 = 0o644;
 const MODE_OF_KEYS: u32 = 0o600;
@@ -51,9 +53,9 @@ impl CertificateFiles {
     pub(super) fn write(&self, certificate: &str, key: &str) -> Result<(), Failure> {
         let dir = &self.dir;
         fs::create_dir_all(dir).map_err(|error| Failure::io("create", dir, &error))?;
-        let key = TemporaryFile::write(&self.key, key, MODE_OF_KEYS)?;
+        let key = temporary_file::write(&self.key, key, MODE_OF_KEYS)?;
         let certificate =
-            TemporaryFile::write(&self.certificate, certificate, MODE_OF_CERTIFICATES)?;
+            temporary_file::write(&self.certificate, certificate, MODE_OF_CERTIFICATES)?;
         publish(key, &self.key, self.replace)?;
         if let Err(failure) = publish(certificate, &self.certificate, self.replace) {
             if !self.replace {
@@ -67,13 +69,12 @@ impl CertificateFiles {
     }
 }
 
-/// Gives a file its own name. A hard link fails if there is such a file already, whereas a rename replaces it.
-fn publish(file: TemporaryFile, path: &Path, replace: bool) -> Result<(), Failure> {
-    let done =
-        if replace { fs::rename(file.path(), path) } else { fs::hard_link(file.path(), path) };
-    done.map_err(|error| match error.kind() {
+/// Gives a file its own name, atomically.
+fn publish(file: NamedTempFile, path: &Path, replace: bool) -> Result<(), Failure> {
+    let done = if replace { file.persist(path) } else { file.persist_noclobber(path) };
+    done.map(drop).map_err(|failed| match failed.error.kind() {
         io::ErrorKind::AlreadyExists => exists(path),
-        _ => Failure::io("write", path, &error),
+        _ => Failure::io("write", path, &failed.error),
     })
 }
 

@@ -3,12 +3,12 @@
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::temporary_file::TemporaryFile;
+use crate::cli::system::temporary_file;
 use crate::security::syntax::users_file::UsersFile;
 use crate::security::{MAX_FILE_BYTES, read_users_file};
 
@@ -48,11 +48,19 @@ pub(super) fn update<T>(
             format!("{} would exceed 1 MiB, the most that a server reads", path.display());
         return Err(Failure::new(Exit::Failed, "users", message).hint("remove other users first"));
     }
-    let new = TemporaryFile::write(&target, &text, MODE)?;
-    new.copy_access(&metadata).and_then(|()| fs::rename(new.path(), &target)).map_err(failed)?;
+    let new = temporary_file::write(&target, &text, MODE)?;
+    copy_access(&metadata, new.as_file()).map_err(failed)?;
+    new.persist(&target).map_err(|error| failed(error.into()))?;
     let dir = target.parent().unwrap_or(&target);
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(failed)?;
     Ok(outcome)
+}
+
+/// Gives a file the owner, the group and the permissions of another one.
+fn copy_access(other: &Metadata, file: &File) -> io::Result<()> {
+    fchown(file, Some(other.uid()), Some(other.gid()))?;
+    file.set_permissions(other.permissions())?;
+    file.sync_all()
 }
 
 /// Waits for the lock on the file. It is held until the returned file is closed.
