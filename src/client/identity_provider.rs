@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use hyper::header::{ACCEPT, USER_AGENT};
-use hyper::{Request, StatusCode, Uri};
+use hyper::{StatusCode, Uri};
 
 use super::address::is_loopback;
 use super::http::{HttpServer, load_cas, read_body};
@@ -48,7 +48,7 @@ pub(crate) fn keys_at(
         _ => return Err(FORM.to_owned()),
     };
 
-    let server = Arc::new(HttpServer { authority, tls: tls.clone() });
+    let server = Arc::new(HttpServer::new(authority, tls.clone()));
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     let target = format!("{}{query}", uri.path());
     let fetch = move || fetch(Arc::clone(&server), target.clone()).boxed();
@@ -61,7 +61,8 @@ async fn fetch(server: Arc<HttpServer>, target: String) -> Result<Bytes, String>
         let _ = tokio::task::spawn_blocking(move || tls.reload_if_changed()).await;
     }
     // The firewalls of some providers reject a request without a user agent.
-    let request = Request::get(target)
+    let request = server
+        .request(&target)
         .header(ACCEPT, "application/jwk-set+json, application/json")
         .header(USER_AGENT, concat!("proglog/", env!("CARGO_PKG_VERSION")));
     let response = server.send(request).await.map_err(|error| error.cause)?;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hyper::header::{ACCEPT, AUTHORIZATION, RETRY_AFTER};
-use hyper::{Request, StatusCode, Uri};
+use hyper::{StatusCode, Uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -113,7 +113,7 @@ impl SchemaRegistry {
             _ => return Err(FORM.to_owned()),
         };
         Ok(SchemaRegistry {
-            server: HttpServer { authority: authority.clone(), tls },
+            server: HttpServer::new(authority.clone(), tls),
             prefix: url.path().trim_end_matches('/').to_owned(),
             login,
             retry_for: retry_for.unwrap_or(RETRY_FOR),
@@ -264,7 +264,9 @@ impl SchemaRegistry {
     }
 
     async fn get(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
-        let mut request = Request::get(path)
+        let mut request = self
+            .server
+            .request(path)
             .header(ACCEPT, "application/vnd.schemaregistry.v1+json, application/json");
         if let Some(login) = &self.login {
             request = request.header(AUTHORIZATION, login.current().as_bytes());

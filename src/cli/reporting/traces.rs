@@ -6,10 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
 use opentelemetry_otlp::{SpanExporter, WithExportConfig, WithHttpConfig, WithTonicConfig};
 use tonic::transport::Endpoint;
+use tower::ServiceExt;
 
 use self::variables::{Destination, Protocol, Variables};
+use crate::net::Transport;
 use crate::security::tls::{Alpn, ClientTls, ClientTlsOptions, system_ca_bundle};
 use crate::telemetry::{HttpExport, TracesResource, retry_policy};
 
@@ -63,6 +66,9 @@ fn exporter(destination: &Destination) -> Result<SpanExporter, Box<dyn std::erro
         (Protocol::Http, None) => over_http(destination, HttpExport::new(tcp(*timeout), *timeout))?,
         (Protocol::Http, Some(tls)) => {
             let connector = tls.connector(*timeout).speaking(Alpn::Http1);
+            let connector = connector.map_response(|stream| {
+                TokioIo::new(Box::new(stream.into_inner()) as Box<dyn Transport>)
+            });
             over_http(destination, HttpExport::new(connector, *timeout))?
         }
     })

@@ -2,23 +2,15 @@
 //! when it breaks.
 
 use std::collections::VecDeque;
-use std::error::Error;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
-use hyper::rt::{Read, Write};
-use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
+use hyper::StatusCode;
+use hyper::header::AUTHORIZATION;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
-use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use tonic::codegen::http::uri::Authority;
 
 use super::logs::LogState;
 use super::sample::{Look, STARTING, Sample, ServerMetrics};
@@ -28,10 +20,10 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::blocking_client::runtime;
-use crate::client::{ClientConfig, ClientError, Token, authority, expects_tls, innermost};
+use crate::client::http::{HttpError, HttpServer, read_body};
+use crate::client::{ClientConfig, ClientError, EXPECTS_TLS, Token, authority};
 use crate::log::{CatalogError, LogError, LogName};
 use crate::net;
-use crate::security::tls::{self, Alpn, TlsConnector};
 
 /// The time limit for one sample.
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -42,20 +34,13 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The size limit of a response. The ones that are requested are much shorter.
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
-type BoxError = Box<dyn Error + Send + Sync>;
-
-/// A connection that is kept for the next request.
-struct KeptConnection {
-    requests: SendRequest<Empty<Bytes>>,
-    connection: JoinHandle<hyper::Result<()>>,
-}
-
 /// A server that is watched over HTTP: of several, one that can be reached.
 pub(super) struct HttpSource {
     runtime: Runtime,
     /// The server that is watched comes first.
     servers: VecDeque<Server>,
-    kept: Option<KeptConnection>,
+    /// Whether the first server has responded to the last sample.
+    is_watching: bool,
     denied: Denied,
 }
 
@@ -68,8 +53,7 @@ struct Denied {
 }
 
 struct Server {
-    authority: Authority,
-    tls: Option<TlsConnector>,
+    http: HttpServer,
     token: Option<Token>,
     scope: Scope,
 }
@@ -100,13 +84,10 @@ impl HttpSource {
         scope: &Scope,
         config: &ClientConfig,
     ) -> Result<HttpSource, Failure> {
-        let connector = config.tls.as_ref().map(|tls| tls.connector(config.connect_timeout));
-        let tls = connector.map(|connector| connector.speaking(Alpn::Http1));
         let server = |address: &str| {
             let authority = authority(address.trim(), config)?;
             Ok(Server {
-                authority,
-                tls: tls.clone(),
+                http: HttpServer::keeping(1, authority, config.tls.clone()),
                 token: config.token.clone(),
                 scope: scope.clone(),
             })
@@ -116,58 +97,48 @@ impl HttpSource {
             ClientError::BadAddress { .. } => Failure::from(&error).hint("such as localhost:8080"),
             _ => Failure::from(&error),
         })?;
-        Ok(HttpSource { runtime: runtime()?, servers, kept: None, denied: Denied::default() })
+        Ok(HttpSource {
+            runtime: runtime()?,
+            servers,
+            is_watching: false,
+            denied: Denied::default(),
+        })
     }
 
     /// Takes a sample of the server that was watched before, or else of the first one that responds.
     pub(super) fn sample(&mut self) -> Result<Look, Failure> {
-        let HttpSource { runtime, servers, kept, denied } = self;
-        if kept.is_some() || servers.len() == 1 {
-            let sample = runtime.block_on(scrape_with_timeout(&servers[0], kept, denied));
+        let HttpSource { runtime, servers, is_watching, denied } = self;
+        if *is_watching || servers.len() == 1 {
+            let sample = runtime.block_on(scrape_with_timeout(&servers[0], denied));
             if sample.is_ok() || servers.len() == 1 {
                 return sample;
             }
-            *kept = None;
+            *is_watching = false;
             servers.rotate_left(1);
         }
         let attempts = servers.iter().enumerate().map(async |(place, server)| {
-            let mut kept = None;
             let mut denied = Denied::default();
-            let sample = scrape_with_timeout(server, &mut kept, &mut denied).await?;
-            Ok::<_, Failure>((place, sample, kept, denied))
+            let sample = scrape_with_timeout(server, &mut denied).await?;
+            Ok::<_, Failure>((place, sample, denied))
         });
         let first = runtime.block_on(net::first_success(attempts.collect()));
         let (place, sample);
-        (place, sample, *kept, *denied) = first.map_err(|mut all| all.remove(0))?;
+        (place, sample, *denied) = first.map_err(|mut all| all.remove(0))?;
         servers.rotate_left(place);
+        *is_watching = true;
         Ok(sample)
     }
 }
 
-async fn scrape_with_timeout(
-    server: &Server,
-    kept: &mut Option<KeptConnection>,
-    denied: &mut Denied,
-) -> Result<Look, Failure> {
-    // A connection that has timed out is dropped: its late response would be mistaken for the next response.
-    let look = timeout(SAMPLE_TIMEOUT, scrape(server, kept, denied)).await;
-    let late =
-        |_| unreached(&format!("{}: {}", server.authority, net::no_response(SAMPLE_TIMEOUT)));
+async fn scrape_with_timeout(server: &Server, denied: &mut Denied) -> Result<Look, Failure> {
+    let look = timeout(SAMPLE_TIMEOUT, scrape(server, denied)).await;
+    let late = |_| server.unreached(net::no_response(SAMPLE_TIMEOUT));
     let (sample, logs) = look.map_err(late)??;
-    Ok((Sample { address: Some(server.authority.to_string()), ..sample }, logs))
+    Ok((Sample { address: Some(server.http.authority.to_string()), ..sample }, logs))
 }
 
-fn unreached(where_and_why: &str) -> Failure {
-    Failure::new(Exit::Failed, "unavailable", format!("can't reach {where_and_why}"))
-        .hint("check that the server runs and listens there for HTTP; for gRPC use --server")
-}
-
-async fn scrape(
-    server: &Server,
-    kept: &mut Option<KeptConnection>,
-    denied: &mut Denied,
-) -> Result<Look, Failure> {
-    let metrics = server.get(kept, "/metrics").await?;
+async fn scrape(server: &Server, denied: &mut Denied) -> Result<Look, Failure> {
+    let metrics = server.get("/metrics").await?;
     if metrics.status != StatusCode::OK {
         return Err(server.rejected(&metrics));
     }
@@ -178,17 +149,15 @@ async fn scrape(
     }
 
     match &server.scope {
-        Scope::Log(log) => {
-            Ok((sample_log(server, kept, denied, log, &values.of_log(log)).await?, None))
-        }
-        Scope::Topic(topic) => sample_topic(server, kept, denied, topic, &values).await,
+        Scope::Log(log) => Ok((sample_log(server, denied, log, &values.of_log(log)).await?, None)),
+        Scope::Topic(topic) => sample_topic(server, denied, topic, &values).await,
         Scope::Unnamed => {
             let values = values.of_all_logs();
-            let sample = sample_log(server, kept, denied, &LogName::default(), &values).await?;
+            let sample = sample_log(server, denied, &LogName::default(), &values).await?;
             let (mut logs, are_all) = values.logs();
             if !are_all {
                 // A node without a leader lists nothing, and its metrics are still worth seeing.
-                let listed = timeout(LIST_TIMEOUT, list_rest(server, kept, denied, &mut logs));
+                let listed = timeout(LIST_TIMEOUT, list_rest(server, denied, &mut logs));
                 let _ = listed.await;
             }
             Ok((sample, Some(logs)))
@@ -198,7 +167,6 @@ async fn scrape(
 
 async fn sample_log(
     server: &Server,
-    kept: &mut Option<KeptConnection>,
     denied: &mut Denied,
     log: &LogName,
     values: &MetricValues<'_>,
@@ -206,7 +174,7 @@ async fn sample_log(
     // A node without a leader is worth watching, too.
     let path = if log.is_default() { "log".to_owned() } else { format!("logs/{log}") };
     let path = &format!("/v1/{path}?allow_unconfirmed=true");
-    let about = server.get_unless_denied(kept, path, &mut denied.description).await?;
+    let about = server.get_unless_denied(path, &mut denied.description).await?;
     let description = about.as_ref().and_then(HttpResponse::document);
 
     values.sample(description).ok_or_else(|| match about.as_ref().and_then(HttpResponse::problem) {
@@ -218,7 +186,6 @@ async fn sample_log(
 
 async fn sample_topic(
     server: &Server,
-    kept: &mut Option<KeptConnection>,
     denied: &mut Denied,
     topic: &LogName,
     values: &MetricValues<'_>,
@@ -229,7 +196,7 @@ async fn sample_topic(
     let beyond = format!("{topic}~~");
     if !are_all && !topic.is_default() && last_named(&logs).is_none_or(|last| last < beyond) {
         let path = &format!("/v1/topics/{topic}");
-        let described = server.get_unless_denied(kept, path, &mut denied.list).await?;
+        let described = server.get_unless_denied(path, &mut denied.list).await?;
         logs = match described.as_ref().and_then(HttpResponse::document::<LogList>) {
             Some(described) => described.logs,
             None => {
@@ -255,16 +222,11 @@ async fn sample_topic(
 }
 
 /// Adds the logs that have no series, as far as the caller may see them.
-async fn list_rest(
-    server: &Server,
-    kept: &mut Option<KeptConnection>,
-    denied: &mut Denied,
-    logs: &mut Vec<LogState>,
-) -> Option<()> {
+async fn list_rest(server: &Server, denied: &mut Denied, logs: &mut Vec<LogState>) -> Option<()> {
     let mut after = last_named(logs)?;
     loop {
         let path = &format!("/v1/logs?after={after}");
-        let page = server.get_unless_denied(kept, path, &mut denied.list).await.ok()??;
+        let page = server.get_unless_denied(path, &mut denied.list).await.ok()??;
         let page: LogList = page.document()?;
         logs.extend(page.logs);
         after = page.next_after.filter(|next| *next > after)?;
@@ -303,75 +265,37 @@ impl Server {
     /// Like [`Server::get`], but sends nothing once the request has been denied.
     async fn get_unless_denied(
         &self,
-        kept: &mut Option<KeptConnection>,
         path: &str,
         is_denied: &mut bool,
     ) -> Result<Option<HttpResponse>, Failure> {
         if *is_denied {
             return Ok(None);
         }
-        let response = self.get(kept, path).await?;
+        let response = self.get(path).await?;
         *is_denied = [StatusCode::FORBIDDEN, StatusCode::UNAUTHORIZED].contains(&response.status);
         Ok(Some(response))
     }
 
-    /// Sends a request on the connection that is kept, or on a new one if that fails.
-    async fn get(
-        &self,
-        kept: &mut Option<KeptConnection>,
-        path: &str,
-    ) -> Result<HttpResponse, Failure> {
-        if let Some(mut old) = kept.take()
-            && let Ok(response) = self.send(&mut old.requests, path).await
-        {
-            *kept = Some(old);
-            return Ok(response);
-        }
-        let host = self.authority.host();
-        let port = self.authority.port_u16().unwrap_or_default();
-        let first = net::connect(host, port, |address| self.get_at(address, path)).await;
-        match first.map_err(|failed| unreached(&failed.describe(host, port))) {
-            Ok((new, response)) => {
-                *kept = Some(new);
-                Ok(response)
-            }
-            Err(failure) if self.tls.is_none() && expects_tls(&self.authority).await => {
-                Err(for_lack_of_tls(failure, &self.authority))
-            }
-            Err(failure) => Err(failure),
-        }
-    }
-
-    async fn get_at(
-        &self,
-        address: SocketAddr,
-        path: &str,
-    ) -> Result<(KeptConnection, HttpResponse), String> {
-        let stream = tls::open(address, self.authority.host(), self.tls.as_ref()).await;
-        let stream = TokioIo::new(stream.map_err(|error| error.to_string())?);
-        let mut new = KeptConnection::begin(stream).await.map_err(|error| innermost(&error))?;
-        match self.send(&mut new.requests, path).await {
-            Ok(response) => Ok((new, response)),
-            Err(error) => Err(new.why(error).await),
-        }
-    }
-
-    async fn send(
-        &self,
-        requests: &mut SendRequest<Empty<Bytes>>,
-        path: &str,
-    ) -> Result<HttpResponse, BoxError> {
-        let mut request = Request::get(path).header(HOST, self.authority.as_str());
+    async fn get(&self, path: &str) -> Result<HttpResponse, Failure> {
+        let mut request = self.http.request(path);
         if let Some(token) = &self.token {
-            let mut value = HeaderValue::from_bytes(token.current().as_bytes())?;
-            value.set_sensitive(true);
-            request = request.header(AUTHORIZATION, value);
+            request = request.header(AUTHORIZATION, token.current().as_bytes());
         }
-        requests.ready().await?;
-        let response = requests.send_request(request.body(Empty::new())?).await?;
+        let failed = |error: HttpError| self.unreached(error.cause);
+        let response = self.http.send(request).await.map_err(failed)?;
         let status = response.status();
-        let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await?;
-        Ok(HttpResponse { status, body: body.to_bytes() })
+        let body = read_body(response.into_body(), MAX_RESPONSE_BYTES).await.map_err(failed)?;
+        Ok(HttpResponse { status, body })
+    }
+
+    fn unreached(&self, reason: String) -> Failure {
+        let expects_tls = reason.contains(EXPECTS_TLS);
+        let address = self.http.authority.to_string();
+        let failure = Failure::from(&ClientError::Unavailable { address, reason });
+        if expects_tls {
+            return for_lack_of_tls(failure, &self.http.authority);
+        }
+        failure.hint("check that the server runs and listens there for HTTP; for gRPC use --server")
     }
 
     /// The failure for an error response, in the server's own words if it has any.
@@ -383,40 +307,21 @@ impl Server {
             }
             _ => hint_with_flags(&problem.hint).to_owned(),
         };
-        let detail = format!("{} shows no metrics: {}", self.authority, problem.detail);
+        let detail = format!("{} shows no metrics: {}", self.http.authority, problem.detail);
         Problem { detail, hint, ..problem }.into_failure()
     }
 
     /// The failure if the log is being opened or closed. A client that may see only the metrics can't tell which.
     fn has_no_log(&self) -> Failure {
-        let message = format!("the log of {} isn't open now", self.authority);
+        let message = format!("the log of {} isn't open now", self.http.authority);
         Failure::new(Exit::Failed, STARTING, message)
             .hint("it is being opened or closed; the server's log says more")
     }
 
     fn is_another(&self) -> Failure {
-        let message = format!("{} shows no metrics of a log", self.authority);
+        let message = format!("{} shows no metrics of a log", self.http.authority);
         Failure::new(Exit::Failed, "protocol", message)
             .hint("check that the address is that of proglog's HTTP interface")
-    }
-}
-
-impl KeptConnection {
-    async fn begin<S: Read + Write + Unpin + Send + 'static>(
-        stream: S,
-    ) -> hyper::Result<KeptConnection> {
-        let (requests, connection) = handshake(stream).await?;
-        Ok(KeptConnection { requests, connection: tokio::spawn(connection) })
-    }
-
-    /// Why a request failed. If its connection has ended, the connection knows the cause.
-    async fn why(self, error: BoxError) -> String {
-        let hyper_error = error.downcast_ref::<hyper::Error>();
-        let is_over = hyper_error.is_some_and(|error| error.is_closed() || error.is_canceled());
-        if is_over && let Ok(Err(cause)) = self.connection.await {
-            return innermost(&cause);
-        }
-        innermost(&*error)
     }
 }
 
