@@ -130,13 +130,6 @@ pub(crate) enum BackupError {
     #[error("{log} wasn't copied, because the source doesn't list it")]
     Unlisted { log: LogName },
 
-    /// A server has sent records of transactions, but not its catalog.
-    #[error(
-        "{log} has transactions, but the call GetCatalog has failed: a proxy doesn't pass it, or the server was \
-         upgraded during this run"
-    )]
-    NoCatalog { log: LogName },
-
     /// A standalone source has lost the files with these offsets. The `cause` is how reading them has failed.
     #[error("the source has lost the files with {} of {log}: {cause}", offset_range(offsets))]
     MissingFiles { log: LogName, offsets: Range<Offset>, cause: Box<BackupError> },
@@ -276,7 +269,6 @@ impl BackupError {
             // Command error `source_lacks_records`: The source has lost its first records, so the new backup lacks
             // them. Keep your older backups, and follow the hint.
             BackupError::SourceLacksRecords { .. } => (ErrorClass::Damaged, "source_lacks_records"),
-            BackupError::NoCatalog { .. } => (ErrorClass::Precondition, "upgrade_needed"),
             BackupError::MissingFiles { .. } => (ErrorClass::Damaged, "corrupt"),
             BackupError::InLog { cause, .. }
             | BackupError::LostOutcomes { cause }

@@ -19,8 +19,6 @@ pub(crate) struct Outcome {
     pub(super) may_recover: bool,
     /// The logs of the backup that the source's ACL hides, if `--accept-loss` accepts that.
     pub(crate) hidden: Vec<LogName>,
-    /// Why the source hasn't sent all its transactional ids, if a copied log has transactions.
-    pub(crate) cause_of_missing_ids: Option<&'static str>,
 }
 
 /// What a pass has changed in the backup of one log.
@@ -51,13 +49,12 @@ impl Outcome {
 
     /// Adds the outcome of a step for further logs.
     pub(super) fn add(&mut self, other: Outcome) {
-        let Outcome { n_logs, logs, failures, may_recover, hidden, cause_of_missing_ids } = other;
+        let Outcome { n_logs, logs, failures, may_recover, hidden } = other;
         self.n_logs += n_logs;
         self.logs.extend(logs);
         self.failures.extend(failures);
         self.may_recover |= may_recover;
         self.hidden.extend(hidden);
-        self.cause_of_missing_ids = self.cause_of_missing_ids.or(cause_of_missing_ids);
     }
 
     /// Adds what an `earlier` attempt of the same pass has changed.

@@ -281,37 +281,32 @@ impl<'a> BackupPass<'a> {
         // The time comes before the cut, so that the copy gets all that the source had acknowledged by then.
         let mut as_of = self.source.as_of(now_us());
         // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.
-        let cut = self.source.cut(only)?;
+        let cut = &self.source.cut(only)?;
         let Listing { logs: listed, lost_catalog } = source::listing(self.source, only)?;
         let (logs, excluded): (Vec<_>, Vec<_>) =
             listed.into_iter().partition(|log| self.options.selects(&log.name));
 
-        let has_transactions = cut.as_ref().is_some_and(Cut::has_transactions);
         let shows_notes = is_first && is_first_attempt;
-        if shows_notes && let Some(cut) = &cut {
+        if shows_notes {
             self.note_omissions(cut, &excluded);
         }
 
         let names = Vec::from_iter(logs.iter().map(|log| log.name.clone()));
-        let checked = self.prepare(logs, cut.as_ref(), &catalog, shows_notes, outcome)?;
+        let checked = self.prepare(logs, cut, &catalog, shows_notes, outcome)?;
         if lost_catalog.is_some() {
             // Such a server can't say which of the backup's other logs it has deleted.
             outcome.failures.retain(|failure| !matches!(failure, BackupError::Unlisted { .. }));
         }
-        if let Some(baselines) = cut.as_ref().and_then(|cut| cut.baselines.as_ref()) {
+        if let Some(baselines) = &cut.baselines {
             self.own(self.backup.add_baselines(baselines))?;
         }
         let mut finished = self.copy_all(checked, is_first, outcome)?;
         self.note_beginnings(&finished)?;
 
-        if let (None, Some(log)) = (&cut, finished.iter().find(|log| log.has_stopped)) {
-            return Err(BackupError::NoCatalog { log: log.entry.name.clone() });
-        }
         if is_first && is_first_attempt {
             self.note_stopped(&finished);
         }
 
-        let cut = &cut.unwrap_or_default();
         if let Some(log) = self.find_overtaken(cut, &finished)? {
             return Ok(Some(log.clone()));
         }
@@ -328,7 +323,7 @@ impl<'a> BackupPass<'a> {
             None => self.store_time(as_of, &names, &excluded, &finished, outcome),
             Some(_) => Ok(()),
         };
-        if has_transactions {
+        if cut.has_transactions() {
             cut::note_failed(outcome);
             cut::note_missing_ids(cut, &finished, outcome);
         }
@@ -376,7 +371,7 @@ impl<'a> BackupPass<'a> {
     fn prepare(
         &self,
         mut logs: Vec<LogEntry>,
-        cut: Option<&Cut>,
+        cut: &Cut,
         catalog: &Catalog,
         is_first: bool,
         outcome: &mut Outcome,
@@ -386,10 +381,9 @@ impl<'a> BackupPass<'a> {
         outcome.n_logs = logs.len();
 
         let results = self.in_lanes(Vec::from_iter(&logs), outcome, |log, outcome| {
-            let entry = cut.map_or_else(|| self.source.with_cursors(log), |cut| Ok(cut.entry(log)));
-            let result = entry.and_then(|entry| {
-                self.check(&entry, catalog).or_else(|failure| self.admit_lost_log(entry, failure))
-            });
+            let entry = cut.entry(log);
+            let result =
+                self.check(&entry, catalog).or_else(|failure| self.admit_lost_log(entry, failure));
             let start = notes::source_start(&result).map(|start| (log.id, start));
             Ok((start, self.tolerate(log, result, outcome)?))
         })?;

@@ -40,11 +40,8 @@ pub(crate) trait Source: Sync {
     fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, BackupError>;
 
     /// Reads the stable offsets and then the catalog, for the logs that the caller may consume, or those that `only`
-    /// covers. `None` from a server that is too old for that, and so has no transactions.
-    fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError>;
-
-    /// A listed log with its cursors, for a source that has no cut.
-    fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, BackupError>;
+    /// covers.
+    fn cut(&self, only: Option<&LogName>) -> Result<Cut, BackupError>;
 
     /// The offsets of a log, of which the records before `seen` were read earlier.
     fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, BackupError>;
@@ -89,12 +86,10 @@ pub(crate) struct Bounds {
 }
 
 /// The cursors and the transactions of logs at one moment.
-#[derive(Default)]
 pub(crate) struct Cut {
     /// Each log's entry, and a stable offset that the log had no later than that. The settings aren't filled in.
     logs: BTreeMap<LogId, (LogEntry, Offset)>,
-    /// `None` from a server that is too old to send its transactional ids.
-    pub(super) ids: Option<KeptIds>,
+    pub(super) ids: KeptIds,
     /// `None` unless the source's packs have counts.
     pub(super) baselines: Option<Baselines>,
     /// Whether the source has stored ACL rules or users. They are never copied.
@@ -104,7 +99,7 @@ pub(crate) struct Cut {
 impl Cut {
     pub(crate) fn new(
         logs: Vec<(LogEntry, Offset)>,
-        ids: Option<KeptIds>,
+        ids: KeptIds,
         baselines: Option<Baselines>,
         has_stored_access: bool,
     ) -> Cut {
@@ -131,7 +126,7 @@ impl Cut {
         let stable = StableOffsets::read(logs, stable_offset);
         let catalog = reader.load()?;
         let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
-        let ids = Some(KeptIds::of(&catalog));
+        let ids = KeptIds::of(&catalog);
         let has_stored_access = !catalog.access().is_empty();
         Ok(Cut::new(logs.collect(), ids, catalog.baselines_for_copies(), has_stored_access))
     }

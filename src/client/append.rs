@@ -3,17 +3,16 @@
 //! If the response is lost, the server may have appended the batch. A batch names its producer, so the server
 //! recognizes the retry.
 //!
-//! Without producers, as with version 0.1.0, only a batch with an expected offset is safe to retry: if the first attempt
-//! succeeded, the server rejects the second with `offset_mismatch`, and reading the expected offsets shows whether they
-//! hold this batch.
+//! If the log has forgotten the producer, only a batch with an expected offset is safe to send again: if the first
+//! attempt succeeded, the server rejects the second with `offset_mismatch`, and reading the expected offsets shows
+//! whether they hold this batch.
 
 use super::attempt::AttemptFailure;
 use super::backoff::Backoff;
-use super::binding::Producers;
 use super::connection::Connection;
-use super::{Client, ClientError, FullStatus, RecordsOptions};
+use super::{Client, ClientError, RecordsOptions};
 use crate::log::{Header, Reserved};
-use crate::service::{Appended, Batch, NewRecord, Offset, Record, UPGRADE_NEEDED};
+use crate::service::{Appended, Batch, NewRecord, Offset, Record};
 use crate::wire::extended;
 
 /// How often a batch starts over with another producer. Once is enough, unless the server is broken.
@@ -24,9 +23,9 @@ impl Client {
     ///
     /// The append is idempotent: it is retried after any transient failure, and stored once.
     ///
-    /// A server or a leader of version 0.1.0 has no idempotent producers. There a batch without
-    /// [`Batch::expected_offset`] is retried only if the server certainly didn't append it. (If another writer appends
-    /// equal records at the expected offsets, they count as this batch.)
+    /// If the log forgets this client's producer before a retry arrives, a batch with [`Batch::expected_offset`] is
+    /// looked for in the log. (If another writer appends equal records at the expected offsets, they count as this
+    /// batch.)
     ///
     /// Dropping the future early doesn't cancel the append: it may still happen.
     ///
@@ -43,7 +42,7 @@ impl Client {
         &self,
         batch: Batch,
     ) -> Result<(Appended, u64), ClientError> {
-        let mut send = BatchSend::new(self, &batch);
+        let mut send = BatchSend::begin(self, &batch).await?;
         // Cloning it for a retry is cheap, since it shares the bytes of values and keys.
         let request = extended::ProduceBatchRequest {
             records: batch.records.into_iter().map(extended::Record::from).collect(),
@@ -52,11 +51,10 @@ impl Client {
         };
 
         loop {
-            send.choose_producer().await?;
             let producer = &send.producer;
             let call = |connection: Connection| {
                 connection.produce_batch(extended::ProduceBatchRequest {
-                    producer: producer.clone(),
+                    producer: Some(producer.clone()),
                     ..request.clone()
                 })
             };
@@ -71,27 +69,16 @@ impl Client {
         }
     }
 
-    /// Finds out whether the server has idempotent producers, and remembers that.
-    async fn detect_producers(&self) -> Result<bool, AttemptFailure> {
-        let log = &self.shared.log;
-        if log.producers() == Producers::Supported {
-            return Ok(true);
+    /// Looks the log up once, since a new producer has to name an offset that the log has had.
+    async fn ensure_looked_up(&self) -> Result<(), AttemptFailure> {
+        if self.shared.log.is_looked_up() {
+            return Ok(());
         }
-        let mut connection = self.connection().await?;
-        if log.producers() == Producers::Unsupported(connection.id) {
-            return Ok(false);
-        }
-        let mut found = self.look_up(&connection).await;
-        if found.as_ref().is_err_and(AttemptFailure::needs_another_connection) {
-            connection = self.connection().await?;
-            found = self.look_up(&connection).await;
-        }
-        match found {
-            Err(failed) if failed.code() == Some(UPGRADE_NEEDED) && log.name.is_default() => {
-                log.set_producers(Producers::Unsupported(connection.id));
-                Ok(false)
+        match self.look_up(&self.connection().await?).await {
+            Err(failed) if failed.needs_another_connection() => {
+                self.look_up(&self.connection().await?).await
             }
-            found => found.map(|()| true),
+            found => found,
         }
     }
 }
@@ -101,7 +88,7 @@ struct BatchSend<'a> {
     client: &'a Client,
     records: Vec<NewRecord>,
     expected: Option<Offset>,
-    producer: Option<extended::Producer>,
+    producer: extended::Producer,
     n_restarts: u32,
     backoff: Backoff,
     /// The error of an attempt that may have appended the batch.
@@ -109,51 +96,33 @@ struct BatchSend<'a> {
 }
 
 impl<'a> BatchSend<'a> {
-    fn new(client: &'a Client, batch: &Batch) -> BatchSend<'a> {
-        let backoff = Backoff::new(&client.shared.config.retry);
-        BatchSend {
+    async fn begin(client: &'a Client, batch: &Batch) -> Result<BatchSend<'a>, ClientError> {
+        let mut backoff = Backoff::new(&client.shared.config.retry);
+        while let Err(failed) = client.ensure_looked_up().await {
+            client.back_off(&mut backoff, failed).await?;
+        }
+        Ok(BatchSend {
             client,
             records: batch.records.clone(),
             expected: batch.expected_offset,
-            producer: None,
+            producer: client.shared.log.take_producer(),
             n_restarts: 0,
             backoff,
             indeterminate: None,
-        }
-    }
-
-    /// Takes a producer, unless the batch has one, or the server has none.
-    async fn choose_producer(&mut self) -> Result<(), ClientError> {
-        while self.producer.is_none() {
-            match self.client.detect_producers().await {
-                Ok(false) => break,
-                Ok(true) => self.producer = Some(self.client.shared.log.take_producer()),
-                Err(failed) => self.back_off(failed).await?,
-            }
-        }
-        Ok(())
+        })
     }
 
     /// Starts over if the server has rejected the producer and not the batch, and if that can't append it twice.
     fn restarts(&mut self, failed: &AttemptFailure) -> bool {
-        let (AttemptFailure::Rejected(rejection), log) = (failed, &self.client.shared.log) else {
-            return false;
-        };
+        let AttemptFailure::Rejected(rejection) = failed else { return false };
+        // A log that is restored, or loses unsynced records, expects an earlier sequence.
+        let is_of_producer =
+            matches!(&*rejection.code, "producer_unknown" | "sequence_out_of_order");
         let is_safe = self.indeterminate.is_none() || self.expected.is_some();
-        if self.producer.is_none() || !is_safe || self.n_restarts == MAX_RESTARTS {
+        if !is_of_producer || !is_safe || self.n_restarts == MAX_RESTARTS {
             return false;
         }
-        self.producer = match &*rejection.code {
-            // A log that is restored, or loses unsynced records, expects an earlier sequence.
-            "producer_unknown" | "sequence_out_of_order" => {
-                Some(log.new_producer(rejection.number("next").map(Offset)))
-            }
-            UPGRADE_NEEDED => {
-                log.set_producers(Producers::Unknown);
-                None
-            }
-            _ => return false,
-        };
+        self.producer = self.client.shared.log.new_producer(rejection.number("next").map(Offset));
         self.n_restarts += 1;
         true
     }
@@ -164,7 +133,7 @@ impl<'a> BatchSend<'a> {
     }
 
     fn acknowledged(
-        &mut self,
+        self,
         response: &extended::ProduceBatchResponse,
     ) -> Result<Appended, ClientError> {
         let first = Offset(response.first_offset);
@@ -174,9 +143,7 @@ impl<'a> BatchSend<'a> {
         }
         let durability = response.durability().into();
         let appended = Appended { first_offset: first, last_offset: last, durability };
-        if let Some(producer) = self.producer.take() {
-            self.client.shared.log.acknowledged(producer, &appended);
-        }
+        self.client.shared.log.acknowledged(self.producer, &appended);
         Ok(appended)
     }
 
@@ -194,9 +161,6 @@ impl<'a> BatchSend<'a> {
         if failed.is_indeterminate() {
             let reason = self.client.error(failed.clone()).to_string();
             self.indeterminate = Some(reason);
-            if self.expected.is_none() && self.producer.is_none() {
-                return Err(self.final_error(failed));
-            }
         }
         self.back_off(failed).await.map(|()| None)
     }
@@ -220,13 +184,12 @@ impl<'a> BatchSend<'a> {
         let Some(first) = self.expected else { return Err(self.final_error(failed)) };
         let end = first.plus(self.records.len() as u64);
         let unknown = |error: ClientError| self.unknown(error.to_string());
-        let FullStatus { log: status, append_offset, .. } =
-            self.client.status(&[]).await.map_err(unknown)?;
-        if append_offset <= first {
+        let status = self.client.info(&[]).await.map_err(unknown)?;
+        if status.append_offset <= first {
             // The log hasn't grown after all. An earlier attempt may still be in flight.
             return Err(self.final_error(failed));
         }
-        if append_offset < end {
+        if status.append_offset < end {
             // Appends are atomic, so this batch isn't in the log. It can't be appended later either, since its offset
             // is taken.
             return Err(self.client.error(failed));

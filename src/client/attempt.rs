@@ -7,7 +7,7 @@ use tonic::{Code, ConnectError, Status};
 use tonic_types::{ErrorInfo, StatusExt};
 
 use super::{ClientError, Refusal};
-use crate::service::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART};
+use crate::service::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
 use crate::wire::status::DOMAIN;
 
 /// Why one attempt failed.
@@ -39,6 +39,7 @@ impl AttemptFailure {
             }
             // The gRPC library enforces this limit by itself, without the codes of proglog.
             Code::ResourceExhausted => AttemptFailure::Rejected(message_too_large(status)),
+            Code::Unimplemented => AttemptFailure::Rejected(missing_method(status)),
             code => {
                 let reason = format!("{code:?}, {}", status.message());
                 if had_no_effect(code) {
@@ -136,8 +137,7 @@ pub(super) fn is_node_unavailable(code: &str) -> bool {
 const fn had_no_effect(code: Code) -> bool {
     matches!(
         code,
-        Code::Unimplemented
-            | Code::Unauthenticated
+        Code::Unauthenticated
             | Code::PermissionDenied
             | Code::InvalidArgument
             | Code::NotFound
@@ -166,6 +166,18 @@ fn message_too_large(status: &Status) -> Refusal {
         code: "batch_too_large".to_owned(),
         message: format!("the message exceeds the server's size limit: {}", status.message()),
         hint: "append the batch in parts".to_owned(),
+        ..Refusal::default()
+    }
+}
+
+fn missing_method(status: &Status) -> Refusal {
+    let cause = if status.message().is_empty() { "it is unimplemented" } else { status.message() };
+    Refusal {
+        code: UPGRADE_NEEDED.to_owned(),
+        message: format!("the server lacks a gRPC method that this client needs: {cause}"),
+        hint: "upgrade the server to this client's version. If it has that version, check that the address is that \
+               of its gRPC interface, and that any proxy passes all services of `log.v1`"
+            .to_owned(),
         ..Refusal::default()
     }
 }
@@ -241,6 +253,14 @@ mod tests {
         assert!(!panicked.is_retryable() && panicked.is_indeterminate());
         let gone = AttemptFailure::of(&Status::unavailable("gone"));
         assert!(gone.is_retryable() && gone.is_indeterminate());
+    }
+
+    #[test]
+    fn a_missing_method_asks_for_an_upgrade() {
+        let error = AttemptFailure::of(&Status::unimplemented("no route")).into_error("here:1");
+        assert_eq!(error.code(), "upgrade_needed");
+        assert!(error.to_string().ends_with("that this client needs: no route"), "{error}");
+        assert!(error.hint().starts_with("upgrade the server"), "{}", error.hint());
     }
 
     #[test]

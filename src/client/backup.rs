@@ -19,15 +19,15 @@ const MAX_ASKED_IDS: usize = 1000;
 /// One version of a server's catalog.
 pub(crate) struct CatalogVersion {
     pub(crate) logs: Vec<(LogEntry, Offset)>,
-    pub(crate) ids: Option<KeptIds>,
+    pub(crate) ids: KeptIds,
     pub(crate) baselines: Option<Baselines>,
     pub(crate) has_stored_access: bool,
 }
 
 impl Client {
     /// The cursors and the numbers of the logs that the caller may consume, or of those that `only` covers, at one
-    /// moment. Each log comes with a stable offset from before that moment, and without its settings. A server of
-    /// version 0.1.4 or later also sends the transactional ids of that moment.
+    /// moment. Each log comes with a stable offset from before that moment, and without its settings. The
+    /// transactional ids are of the same moment.
     pub(crate) async fn catalog(
         &self,
         only: Option<&LogName>,
@@ -40,8 +40,7 @@ impl Client {
                 with_transactional_ids: true,
                 ..Default::default()
             };
-            let response = connection.logs.get_catalog(request).await;
-            let mut stream = response.map_err(Connection::explain)?.into_inner();
+            let mut stream = connection.logs.get_catalog(request).await?.into_inner();
 
             let mut logs: Vec<extended::CatalogPart> = Vec::new();
             let mut pages = Vec::new();
@@ -71,11 +70,8 @@ impl Client {
         let has_stored_access = logs.iter().any(|log| log.has_stored_access);
         let logs: Option<_> = logs.into_iter().map(parse).collect();
         let logs = logs.ok_or_else(|| invalid("log"))?;
-        if pages.is_empty() {
-            return Ok(CatalogVersion { logs, ids: None, baselines, has_stored_access });
-        }
-        let ids = parse_ids(pages).ok_or_else(|| invalid("transactional id"))?;
-        Ok(CatalogVersion { logs, ids: Some(ids), baselines, has_stored_access })
+        let ids = parse_ids(pages).ok_or_else(|| invalid("list of transactional ids"))?;
+        Ok(CatalogVersion { logs, ids, baselines, has_stored_access })
     }
 
     /// The logs that the caller may consume, without their offsets. Unlike [`Client::list_logs`], this also works if
@@ -84,8 +80,7 @@ impl Client {
         let call = |mut connection: Connection| async move {
             let request =
                 extended::GetCatalogRequest { with_summaries: true, ..Default::default() };
-            let response = connection.logs.get_catalog(request).await;
-            let mut stream = response.map_err(Connection::explain)?.into_inner();
+            let mut stream = connection.logs.get_catalog(request).await?.into_inner();
             let mut logs = Vec::new();
             while let Some(part) = stream.message().await? {
                 logs.extend(part.summary);
@@ -96,19 +91,16 @@ impl Client {
         logs.into_iter().map(|log| self.summary(log)).collect()
     }
 
-    /// Returns the `ids` of the logs that the server has recorded as deleted by a user. Before 0.1.9 it records none.
+    /// Returns the `ids` of the logs that the server has recorded as deleted by a user.
     pub(crate) async fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, ClientError> {
         let mut deleted = Vec::new();
         for ids in ids.chunks(MAX_ASKED_IDS) {
             let call = |mut connection: Connection| async move {
                 let request = extended::GetCatalogRequest {
-                    // An older server sends its catalog instead, and this keeps that short.
-                    only: LogName::default().to_string(),
                     deleted_among: ids.iter().map(LogId::to_string).collect(),
                     ..Default::default()
                 };
-                let response = connection.logs.get_catalog(request).await;
-                let mut stream = response.map_err(Connection::explain)?.into_inner();
+                let mut stream = connection.logs.get_catalog(request).await?.into_inner();
                 let mut found = Vec::new();
                 while let Some(part) = stream.message().await? {
                     found.extend(part.deleted_log_ids.iter().filter_map(|id| LogId::parse(id)));
@@ -121,7 +113,7 @@ impl Client {
         Ok(deleted)
     }
 
-    /// The files that the client's log has lost. A node names none, and neither does a server before version 0.1.8.
+    /// The files that the client's log has lost. A node names none.
     pub(crate) async fn missing_files(&self) -> Result<MissingFiles, ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
@@ -131,7 +123,7 @@ impl Client {
                 only_missing_files: true,
                 ..Default::default()
             };
-            connection.logs.read_frames(request).await.map_err(Connection::explain)
+            connection.logs.read_frames(request).await
         };
         let response = self.call_with_retries(call).await?;
         let offsets =
@@ -148,7 +140,7 @@ impl Client {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
             let request = extended::GetOutcomesRequest { log, log_id };
-            connection.logs.get_outcomes(request).await.map_err(Connection::explain)
+            connection.logs.get_outcomes(request).await
         };
         let response = self.call_with_retries(call).await?;
         let invalid =
@@ -169,6 +161,8 @@ fn parse(part: extended::CatalogPart) -> Option<(LogEntry, Offset)> {
 }
 
 fn parse_ids(pages: Vec<v1::TransactionalIds>) -> Option<KeptIds> {
+    // A server without ids sends an empty page.
+    pages.first()?;
     let n_hidden = pages.iter().map(|page| page.n_hidden as usize).sum();
     let ids = pages.into_iter().flat_map(|page| page.ids).map(|message| {
         let v1::TransactionalId { id, producer_id, timeout_ms, committed, used_us } = message;

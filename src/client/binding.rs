@@ -1,6 +1,5 @@
 //! A client's state for one log: the id that it is bound to, a recent append offset, and its idle producers.
 
-use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
 
 use bytes::Bytes;
@@ -22,21 +21,11 @@ pub(super) struct Binding {
 
 #[derive(Debug, Default)]
 struct State {
-    producers: Producers,
+    is_looked_up: bool,
     /// An append offset that the log has had.
     next: Offset,
     /// The id and the next sequence of each producer whose last batch was acknowledged.
     idle: Vec<(Bytes, u32)>,
-}
-
-/// Whether the server has idempotent producers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Producers {
-    #[default]
-    Unknown,
-    Supported,
-    /// Producers aren't supported on the connection with this id. The next connection may lead to an upgraded server.
-    Unsupported(u64),
 }
 
 impl Binding {
@@ -44,20 +33,18 @@ impl Binding {
         Binding { name, ..Binding::default() }
     }
 
-    pub(super) fn producers(&self) -> Producers {
-        self.state.lock().producers
+    /// Whether a lookup has given the offset that a producer needs.
+    pub(super) fn is_looked_up(&self) -> bool {
+        self.state.lock().is_looked_up
     }
 
-    pub(super) fn set_producers(&self, producers: Producers) {
-        self.state.lock().producers = producers;
-    }
-
-    /// Notes the result of a lookup. Only a server with producers can make one.
+    /// Notes the result of a lookup.
     pub(super) fn bind(&self, log: &LogSummary) {
+        let mut state = self.state.lock();
+        state.is_looked_up = true;
         if *self.id.get_or_init(|| log.id) == log.id {
-            self.state.lock().next = log.append_offset;
+            state.next = log.append_offset;
         }
-        self.set_producers(Producers::Supported);
     }
 
     /// A producer for one batch. Nobody else uses it until [`Binding::acknowledged`] returns it, so after a call that
@@ -88,6 +75,7 @@ fn producer((id, sequence): (Bytes, u32), not_before: Offset) -> v1::Producer {
 }
 
 fn random_id() -> Bytes {
-    // The operating system seeds the hashers.
-    [0, 1].into_iter().flat_map(|half| RandomState::new().hash_one(half).to_le_bytes()).collect()
+    let mut id = vec![0; 16];
+    getrandom::fill(&mut id).expect("the operating system has random numbers");
+    id.into()
 }

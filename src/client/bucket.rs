@@ -2,12 +2,9 @@
 
 use std::time::Duration;
 
-use tonic::{Code, Status};
-
 use super::connection::Connection;
 use super::{Client, ClientError};
-use crate::service::{BucketAction, BucketStatus, UPGRADE_NEEDED};
-use crate::wire::status::with_code;
+use crate::service::{BucketAction, BucketStatus};
 use crate::wire::v1;
 
 /// A flush takes as long as its uploads. Keepalive pings notice a server that has gone.
@@ -21,13 +18,12 @@ impl Client {
     ) -> Result<BucketStatus, ClientError> {
         let call = |mut connection: Connection| async move {
             let request = v1::BucketRequest {};
-            let response = match action {
+            match action {
                 BucketAction::Status => connection.logs.get_bucket(request).await,
                 BucketAction::Flush => connection.logs.flush_bucket(request).await,
                 BucketAction::TakeOver => connection.logs.take_over_bucket(request).await,
                 BucketAction::Confirm => connection.logs.confirm_bucket(request).await,
-            };
-            response.map_err(explain)
+            }
         };
         let timeout =
             if action == BucketAction::Status { self.call_timeout() } else { UPLOAD_TIMEOUT };
@@ -37,21 +33,8 @@ impl Client {
     /// What a takeover would drop, as sentences for an operator.
     pub(crate) async fn preview_takeover(&self) -> Result<Vec<String>, ClientError> {
         let call = |mut connection: Connection| async move {
-            connection.logs.preview_take_over(v1::BucketRequest {}).await.map_err(explain)
+            connection.logs.preview_take_over(v1::BucketRequest {}).await
         };
         Ok(self.unbound().call_with_retries(call).await?.effects)
     }
-}
-
-/// Says what it means if the server lacks the method.
-fn explain(status: Status) -> Status {
-    if status.code() != Code::Unimplemented {
-        return status;
-    }
-    with_code(
-        Code::FailedPrecondition,
-        UPGRADE_NEEDED,
-        "the server is too old for this request about its bucket",
-        "upgrade it",
-    )
 }

@@ -13,7 +13,7 @@ use super::backoff::Backoff;
 use super::binding::Binding;
 use super::connection::Connection;
 use super::servers::Servers;
-use super::status::{FullStatus, reject_unconfirmed};
+use super::status::reject_unconfirmed;
 use super::wrong_port::{self, WrongPort};
 use super::{ClientConfig, ClientError, LogStatus, Refusal, RetryConfig};
 use crate::log::{LogId, LogName};
@@ -146,22 +146,6 @@ impl Client {
     /// # Errors
     /// No response in time, a cluster without a leader, or the server failed to read its log.
     pub async fn info(&self, timestamps_us: &[u64]) -> Result<LogStatus, ClientError> {
-        Ok(self.status(timestamps_us).await?.log)
-    }
-
-    /// Returns the offset that the next append will get, which is the one for [`Batch::expected_offset`]. It is beyond
-    /// [`LogStatus::next`] while an open transaction holds back records.
-    ///
-    /// [`Batch::expected_offset`]: crate::service::Batch::expected_offset
-    ///
-    /// # Errors
-    /// The errors of [`Client::info`].
-    pub async fn append_offset(&self) -> Result<Offset, ClientError> {
-        Ok(self.status(&[]).await?.append_offset)
-    }
-
-    /// Like [`Client::info`], with the append offset.
-    pub(crate) async fn status(&self, timestamps_us: &[u64]) -> Result<FullStatus, ClientError> {
         let request = v1::GetLogRequest { timestamps_us: timestamps_us.to_vec() };
         let call = |connection: Connection| {
             let response = connection.get_log(request.clone());
@@ -172,7 +156,18 @@ impl Client {
             let reason = "it doesn't have an offset for each time".to_owned();
             return Err(self.error(AttemptFailure::Protocol(reason)));
         }
-        Ok(FullStatus::from(response))
+        Ok(LogStatus::from(response))
+    }
+
+    /// Returns the offset that the next append will get, which is the one for [`Batch::expected_offset`]. It is beyond
+    /// [`LogStatus::next`] while an open transaction holds back records.
+    ///
+    /// [`Batch::expected_offset`]: crate::service::Batch::expected_offset
+    ///
+    /// # Errors
+    /// The errors of [`Client::info`].
+    pub async fn append_offset(&self) -> Result<Offset, ClientError> {
+        Ok(self.info(&[]).await?.append_offset)
     }
 
     /// For diagnostics: returns the status as one node sees it, also without a leader. In a cluster the offsets may be
@@ -181,17 +176,12 @@ impl Client {
     /// # Errors
     /// No response in time, or the server failed to read its log.
     pub async fn unconfirmed_info(&self) -> Result<LogStatus, ClientError> {
-        Ok(self.unconfirmed_status().await?.log)
-    }
-
-    /// Like [`Client::unconfirmed_info`], with the append offset.
-    pub(crate) async fn unconfirmed_status(&self) -> Result<FullStatus, ClientError> {
         let call = |connection: Connection| {
             let mut request = tonic::Request::new(v1::GetLogRequest::default());
             request.metadata_mut().insert(ALLOW_UNCONFIRMED, MetadataValue::from_static("true"));
             connection.get_log(request)
         };
-        self.call_with_retries(call).await.map(FullStatus::from)
+        self.call_with_retries(call).await.map(LogStatus::from)
     }
 
     /// Retries a call until it succeeds, fails permanently, or the retry deadline passes.
@@ -307,8 +297,7 @@ impl Client {
     pub(super) async fn look_up(&self, connection: &Connection) -> Result<(), AttemptFailure> {
         let request =
             v1::ListLogsRequest { only: self.shared.log.name.to_string(), ..Default::default() };
-        let listed =
-            async { connection.logs.clone().list_logs(request).await.map_err(Connection::explain) };
+        let listed = async { connection.logs.clone().list_logs(request).await };
         let listed = self.await_response(connection, self.call_timeout(), listed).await?;
         let log = listed.into_inner().logs.pop().and_then(extended::LogSummary::parse);
         self.shared

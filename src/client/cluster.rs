@@ -31,7 +31,7 @@ impl Client {
         self.call_with_retries(call).await.map(ClusterInfo::from)
     }
 
-    /// Asks whether a rollback to the previous release is possible. Servers before 0.1.4 reject the call.
+    /// Asks whether a rollback to the previous release is possible.
     pub(crate) async fn rollback_status(&self) -> Result<RollbackStatus, ClientError> {
         let call = |mut connection: Connection| async move {
             connection.logs.get_rollback(v1::GetRollbackRequest {}).await
@@ -46,7 +46,7 @@ impl Client {
         })
     }
 
-    /// Asks for the scrub, the damage and the safeguards. Servers before 0.1.5 reject the call.
+    /// Asks for the scrub, the damage and the safeguards.
     pub(crate) async fn health_report(&self) -> Result<extended::GetHealthResponse, ClientError> {
         let call = |mut connection: Connection| async move {
             connection.logs.get_health(v1::GetHealthRequest {}).await

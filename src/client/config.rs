@@ -88,7 +88,8 @@ pub struct AppenderConfig {
     /// 16 MiB.
     pub max_in_flight_bytes: u32,
     /// The expected offset of the first record. Each batch must then directly follow the previous one, which makes
-    /// retries idempotent also on a server without producers. The appender has to be the only writer of the log. Default none.
+    /// retries idempotent even if the log has forgotten the producer. The appender has to be the only writer of the
+    /// log. Default none.
     pub expected_offset: Option<Offset>,
 }
 

@@ -2,16 +2,14 @@
 
 use hyper::Uri;
 use tonic::service::interceptor::InterceptedService;
-use tonic::{Code, IntoRequest, Request, Response, Status, Streaming};
+use tonic::{IntoRequest, Request, Response, Status, Streaming};
 
 use super::token::CallHeaders;
 use crate::log::{LogId, LogName};
-use crate::service::UPGRADE_NEEDED;
 use crate::wire::channel::Channel;
 use crate::wire::extended::cluster_client::ClusterClient;
 use crate::wire::extended::log_client::LogClient;
 use crate::wire::extended::logs_client::LogsClient;
-use crate::wire::status::with_code;
 use crate::wire::{LOG_ID, LOG_NAME, extended};
 
 type CallChannel = InterceptedService<Channel, CallHeaders>;
@@ -24,7 +22,7 @@ pub(crate) type LogCalls = LogClient<CallChannel>;
 pub(super) struct Connection {
     pub(super) calls: LogCalls,
     pub(super) logs: LogsClient<CallChannel>,
-    /// The named log that calls are for; `None` for the default log, which servers of every version have.
+    /// The named log that calls are for; `None` for the default log.
     pub(super) named: Option<(LogName, LogId)>,
     pub(super) cluster_calls: ClusterClient<CallChannel>,
     pub(super) server: Uri,
@@ -50,30 +48,12 @@ impl Connection {
         request
     }
 
-    /// Says what it means if a server lacks a method of `Logs`.
-    pub(super) fn explain(status: Status) -> Status {
-        if status.code() != Code::Unimplemented {
-            return status;
-        }
-        let message =
-            "the server has no named logs, cursors or producers: it lacks the service log.v1.Logs";
-        with_code(
-            Code::FailedPrecondition,
-            UPGRADE_NEEDED,
-            message,
-            "upgrade it, or let its proxy pass that service",
-        )
-    }
-
     pub(super) async fn produce_batch(
         mut self,
         request: impl IntoRequest<extended::ProduceBatchRequest>,
     ) -> Result<Response<extended::ProduceBatchResponse>, Status> {
         let request = self.with_log(request);
-        match self.named.is_some() || request.get_ref().producer.is_some() {
-            true => self.logs.produce_batch(request).await.map_err(Connection::explain),
-            false => self.calls.produce_batch(request).await,
-        }
+        self.logs.produce_batch(request).await
     }
 
     pub(super) async fn consume(
@@ -82,7 +62,7 @@ impl Connection {
     ) -> Result<Response<extended::ConsumeResponse>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
-            true => self.logs.consume(request).await.map_err(Connection::explain),
+            true => self.logs.consume(request).await,
             false => self.calls.consume(request).await,
         }
     }
@@ -93,7 +73,7 @@ impl Connection {
     ) -> Result<Response<Streaming<extended::ConsumeBatchResponse>>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
-            true => self.logs.consume_batch(request).await.map_err(Connection::explain),
+            true => self.logs.consume_batch(request).await,
             false => self.calls.consume_batch(request).await,
         }
     }
@@ -104,7 +84,7 @@ impl Connection {
     ) -> Result<Response<extended::GetLogResponse>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
-            true => self.logs.get_log(request).await.map_err(Connection::explain),
+            true => self.logs.get_log(request).await,
             false => self.calls.get_log(request).await,
         }
     }

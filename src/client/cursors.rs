@@ -14,7 +14,7 @@ impl Client {
     /// Lists the cursors of the log, sorted by name.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with `no_such_log`, `catalog_damaged` or `upgrade_needed`; or no response in time.
+    /// [`ClientError::Refused`] with `no_such_log` or `catalog_damaged`; or no response in time.
     pub async fn cursors(&self) -> Result<Vec<CursorStatus>, ClientError> {
         self.list_cursors("").await
     }
@@ -34,7 +34,7 @@ impl Client {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
             let request = v1::ListCursorsRequest { log, log_id, only: only.to_owned() };
-            connection.logs.list_cursors(request).await.map_err(Connection::explain)
+            connection.logs.list_cursors(request).await
         };
         Ok(self.call_with_retries(call).await?.cursors.into_iter().map(Into::into).collect())
     }
@@ -90,7 +90,7 @@ impl Client {
             let expected_offset = expected.map(|offset| offset.0);
             let request =
                 v1::DeleteCursorRequest { log, log_id, cursor: name.to_owned(), expected_offset };
-            connection.logs.delete_cursor(request).await.map_err(Connection::explain)
+            connection.logs.delete_cursor(request).await
         };
         self.change(call, |refusal| refusal.code == "no_such_cursor").await.map(drop)
     }
@@ -110,11 +110,7 @@ async fn send_updates(
     mut connection: Connection,
     cursors: Vec<v1::CursorUpdate>,
 ) -> Result<Response<extended::SetCursorsResponse>, Status> {
-    connection
-        .logs
-        .set_cursors(v1::SetCursorsRequest { cursors })
-        .await
-        .map_err(Connection::explain)
+    connection.logs.set_cursors(v1::SetCursorsRequest { cursors }).await
 }
 
 /// Whether a rejection says that the cursor is already where the update would move it.

@@ -11,11 +11,12 @@ use tonic::codec::CompressionEncoding;
 use tonic::transport::Endpoint;
 use tower::service_fn;
 
+use super::ClientConfig;
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
+use super::error::innermost;
 use super::token::CallHeaders;
 use super::wrong_port::{EXPECTS_TLS, expects_tls};
-use super::{ClientConfig, innermost};
 use crate::net;
 use crate::security::tls;
 use crate::wire::channel::Channel;

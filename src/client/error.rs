@@ -175,7 +175,7 @@ impl ClientError {
 }
 
 /// Returns the message of the innermost cause, which is the most precise one.
-pub(crate) fn innermost(error: &dyn std::error::Error) -> String {
+pub(super) fn innermost(error: &dyn std::error::Error) -> String {
     error.source().map_or_else(|| error.to_string(), innermost)
 }
 

@@ -30,7 +30,7 @@ impl Client {
         Err(error)
     }
 
-    /// The saved producer table of a log that has reached `end`. It is empty if the server has none, or is too old.
+    /// The saved producer table of a log that has reached `end`. It is empty if the server has none.
     pub(crate) async fn saved_producers(&self, end: Offset) -> Result<Vec<u8>, ClientError> {
         Ok(self.request_frames(end..end, FrameForm::Expanded, true).await?.producers.into())
     }
@@ -83,7 +83,7 @@ impl Client {
                 accepts_fast_codecs: form == FrameForm::WholeBatches,
                 only_missing_files: false,
             };
-            connection.logs.read_frames(request).await.map_err(Connection::explain)
+            connection.logs.read_frames(request).await
         };
         self.call_with_retries(call).await
     }

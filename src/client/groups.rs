@@ -1,19 +1,15 @@
 //! Consumer groups: lists, describes, resets and deletes them.
 
-use tonic::{Code, Response, Status};
-
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{GroupReset, GroupStatus, GroupSummary, LogName, ResetOptions, ResetTo};
-use crate::service::UPGRADE_NEEDED;
-use crate::wire::status::with_code;
-use crate::wire::v1::{self, reset_group_offsets_request::To, reset_group_request};
+use crate::wire::v1::{self, reset_group_offsets_request::To};
 
 impl Client {
     /// Lists the consumer groups that this client may use, sorted by name.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with `catalog_damaged` or `upgrade_needed`; or no response in time.
+    /// [`ClientError::Refused`] with `catalog_damaged`; or no response in time.
     pub async fn list_groups(&self) -> Result<Vec<GroupSummary>, ClientError> {
         let client = self.unbound();
         let mut groups = Vec::new();
@@ -21,7 +17,7 @@ impl Client {
         loop {
             let call = |mut connection: Connection| {
                 let request = v1::ListGroupsRequest { after: after.clone(), limit: 0 };
-                async move { connection.logs.list_groups(request).await.map_err(explain) }
+                async move { connection.logs.list_groups(request).await }
             };
             let page = client.call_with_retries(call).await?;
             groups.extend(page.groups.into_iter().map(GroupSummary::from));
@@ -39,7 +35,7 @@ impl Client {
     pub async fn describe_group(&self, name: &str) -> Result<GroupStatus, ClientError> {
         let call = |mut connection: Connection| async move {
             let request = v1::GetGroupRequest { group: name.to_owned() };
-            connection.logs.get_group(request).await.map_err(explain)
+            connection.logs.get_group(request).await
         };
         Ok(self.unbound().call_with_retries(call).await?.into())
     }
@@ -48,8 +44,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `group_active`, `bad_group`, `no_such_topic` or `no_such_partition`; with
-    /// `no_such_offset` for a shift; with `upgrade_needed` if a server before 0.1.3 is asked for a partition, an offset
-    /// or a shift. After a timeout or a lost connection it may be reset, so a shift isn't retried.
+    /// `no_such_offset` for a shift. After a timeout or a lost connection it may be reset, so a shift isn't retried.
     pub async fn reset_group(
         &self,
         name: &str,
@@ -65,12 +60,12 @@ impl Client {
             ResetTo::Offset(offset) => To::Offset(offset.0),
             ResetTo::Shift(n_offsets) => To::Shift(n_offsets),
         });
-        let call = |connection: Connection| {
+        let call = |mut connection: Connection| async move {
             let group = name.to_owned();
             let topic = topic.to_string();
             let request =
                 v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition };
-            send_reset(connection, request)
+            connection.logs.reset_group_offsets(request).await
         };
         let client = self.unbound();
         let reset = match is_idempotent {
@@ -88,7 +83,7 @@ impl Client {
     pub async fn delete_group(&self, name: &str, force: bool) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
             let request = v1::DeleteGroupRequest { group: name.to_owned(), force };
-            connection.logs.delete_group(request).await.map_err(explain)
+            connection.logs.delete_group(request).await
         };
         self.unbound().change(call, |refusal| refusal.code == "no_such_group").await.map(drop)
     }
@@ -98,8 +93,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `no_such_group`, `no_such_topic` or `no_such_offset`; with `group_active` if a
-    /// member consumes the topic; with `upgrade_needed` from a server before 0.1.3. After a timeout or a lost
-    /// connection they may be deleted.
+    /// member consumes the topic. After a timeout or a lost connection they may be deleted.
     pub async fn delete_group_offsets(
         &self,
         name: &str,
@@ -109,48 +103,10 @@ impl Client {
         let call = |mut connection: Connection| async move {
             let group = name.to_owned();
             let request = v1::DeleteGroupOffsetsRequest { group, topic: topic.to_string(), force };
-            let deleted = connection.logs.delete_group_offsets(request).await;
-            deleted.map_err(|status| {
-                too_old(status, "0.1.3, and can't delete a group's offsets in only one topic")
-            })
+            connection.logs.delete_group_offsets(request).await
         };
         let is_gone =
             |refusal: &Refusal| matches!(&*refusal.code, "no_such_group" | "no_such_offset");
         self.unbound().change(call, is_gone).await.map(drop)
     }
-}
-
-/// Calls `ResetGroup` if that can express the request, because version 0.1.2 has no other method.
-async fn send_reset(
-    mut connection: Connection,
-    request: v1::ResetGroupOffsetsRequest,
-) -> Result<Response<v1::ResetGroupResponse>, Status> {
-    let to = match request.to.filter(|_| request.partition.is_none()) {
-        Some(To::Start(is_set)) => reset_group_request::To::Start(is_set),
-        Some(To::End(is_set)) => reset_group_request::To::End(is_set),
-        Some(To::TimestampUs(timestamp_us)) => reset_group_request::To::TimestampUs(timestamp_us),
-        Some(To::Offset(_) | To::Shift(_)) | None => {
-            let lack =
-                "0.1.3, and can't reset a group in one partition, to an offset, or by +N or -N";
-            let reset = connection.logs.reset_group_offsets(request).await;
-            return reset.map_err(|status| too_old(status, lack));
-        }
-    };
-    let v1::ResetGroupOffsetsRequest { group, topic, dry_run, force, .. } = request;
-    let request = v1::ResetGroupRequest { group, topic, to: Some(to), dry_run, force };
-    connection.logs.reset_group(request).await.map_err(explain)
-}
-
-fn explain(status: Status) -> Status {
-    too_old(status, "0.1.2, and has no methods for groups")
-}
-
-/// Says what it means if the server lacks a method. `version_and_lack` ends the message.
-fn too_old(status: Status, version_and_lack: &str) -> Status {
-    if status.code() != Code::Unimplemented {
-        return status;
-    }
-    let message = format!("the server is older than {version_and_lack}");
-    let hint = "upgrade it, or use an admin client of Kafka";
-    with_code(Code::FailedPrecondition, UPGRADE_NEEDED, &message, hint)
 }

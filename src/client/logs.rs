@@ -1,14 +1,10 @@
 //! Named logs: creates, configures, truncates, lists and deletes them.
 
-use tonic::{Code, Status};
-
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, LogSummary, Offset, SettingsChange};
-use crate::service::UPGRADE_NEEDED;
 use crate::wire::extended;
-use crate::wire::status::with_code;
 
 impl Client {
     /// Creates an empty log. If a response is lost, and the retry finds an empty log with these settings, that counts
@@ -16,8 +12,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `too_many_logs`, `bad_log_settings` or `log_exists`; with `answer_lost` if such a
-    /// retry finds any other log. A server without named logs responds with `upgrade_needed`. So does one without
-    /// compaction and compression if they are asked for, but it may have created the log without them.
+    /// retry finds any other log.
     pub async fn create_log(
         &self,
         name: &LogName,
@@ -27,7 +22,7 @@ impl Client {
             extended::CreateLogRequest { log: name.to_string(), settings: Some(settings.into()) };
         let call = |mut connection: Connection| {
             let request = request.clone();
-            async move { connection.logs.create_log(request).await.map_err(Connection::explain) }
+            async move { connection.logs.create_log(request).await }
         };
         let Some(created) =
             self.unbound().change(call, |refusal| refusal.code == "log_exists").await?
@@ -39,53 +34,11 @@ impl Client {
             }
             return Ok(log);
         };
-        let log = self.summary(created)?;
-        self.check_packing(SettingsChange::to(settings), &log).map(|()| log)
+        self.summary(created)
     }
 
-    /// Replaces the settings of one named log. [`Client::configure_topic`] does so for all partitions of a topic.
-    ///
-    /// # Errors
-    /// [`ClientError::Refused`] with `no_such_log`, `bad_log_settings` or `upgrade_needed`.
-    pub async fn configure_log(
-        &self,
-        name: &LogName,
-        settings: LogSettings,
-    ) -> Result<LogSummary, ClientError> {
-        self.change_settings(name, SettingsChange::to(settings)).await
-    }
-
+    /// Changes the settings of one named log. [`Client::change_topic`] does so for all partitions of a topic.
     pub(crate) async fn change_settings(
-        &self,
-        name: &LogName,
-        change: SettingsChange,
-    ) -> Result<LogSummary, ClientError> {
-        let basic = change.without_unset_packing();
-        let log = match self.send_change(name, change).await {
-            // Version 0.1.1 rejects the names of the settings that it lacks.
-            Err(error) if error.code() == "bad_log_settings" && basic != change => {
-                self.send_change(name, basic).await?
-            }
-            sent => sent?,
-        };
-        self.check_packing(change, &log).map(|()| log)
-    }
-
-    /// Fails if the server has ignored the settings about packing, as version 0.1.1 does.
-    fn check_packing(&self, change: SettingsChange, log: &LogSummary) -> Result<(), ClientError> {
-        if !change.settings().has_packing() || log.settings.has_packing() {
-            return Ok(());
-        }
-        let message = format!(
-            "the server has ignored the settings of compaction and compression: log {} exists, but without them",
-            log.name
-        );
-        let hint = "upgrade it to version 0.1.2, and set them again";
-        let status = with_code(Code::FailedPrecondition, UPGRADE_NEEDED, &message, hint);
-        Err(self.error(AttemptFailure::of(&status)))
-    }
-
-    async fn send_change(
         &self,
         name: &LogName,
         change: SettingsChange,
@@ -98,7 +51,7 @@ impl Client {
                 settings: Some(extended::LogSettings::from_numbers(|key| change[key].flatten())),
                 unset: change.unset_names(),
             };
-            async move { connection.logs.configure_log(request).await.map_err(Connection::explain) }
+            async move { connection.logs.configure_log(request).await }
         };
         self.summary(self.log(name).call_with_retries(call).await?)
     }
@@ -111,11 +64,7 @@ impl Client {
     pub async fn delete_log(&self, name: &LogName) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            connection
-                .logs
-                .delete_log(extended::DeleteLogRequest { log, log_id })
-                .await
-                .map_err(Connection::explain)
+            connection.logs.delete_log(extended::DeleteLogRequest { log, log_id }).await
         };
         let is_gone = |refusal: &Refusal| matches!(&*refusal.code, "no_such_log" | "log_replaced");
         self.log(name).change(call, is_gone).await.map(drop)
@@ -123,19 +72,10 @@ impl Client {
 
     /// Removes the segments of this client's log whose records are all below `before`. Returns the new lowest offset.
     pub(crate) async fn truncate_before(&self, before: Offset) -> Result<Offset, ClientError> {
-        let explain = |status: Status| match status.code() {
-            Code::Unimplemented => with_code(
-                Code::FailedPrecondition,
-                UPGRADE_NEEDED,
-                "the server can't truncate a log over gRPC",
-                "upgrade it, or use POST /v1/log/truncate",
-            ),
-            _ => status,
-        };
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
             let request = extended::TruncateLogRequest { log, log_id, before: before.0 };
-            connection.logs.truncate_log(request).await.map_err(explain)
+            connection.logs.truncate_log(request).await
         };
         Ok(Offset(self.call_with_retries(call).await?.lowest_offset))
     }
@@ -143,7 +83,7 @@ impl Client {
     /// Lists the logs on which this client has any permission, sorted by name.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with `catalog_damaged` or `upgrade_needed`; or no response in time.
+    /// [`ClientError::Refused`] with `catalog_damaged`; or no response in time.
     pub async fn list_logs(&self) -> Result<Vec<LogSummary>, ClientError> {
         let client = self.unbound();
         let mut logs = Vec::new();
@@ -152,7 +92,7 @@ impl Client {
             let call = |mut connection: Connection| {
                 let request =
                     extended::ListLogsRequest { after: after.clone(), ..Default::default() };
-                async move { connection.logs.list_logs(request).await.map_err(Connection::explain) }
+                async move { connection.logs.list_logs(request).await }
             };
             let page = client.call_with_retries(call).await?;
             for log in page.logs {
@@ -170,7 +110,7 @@ impl Client {
         self.summary(self.list_only(name).await?.logs.pop().unwrap_or_default())
     }
 
-    /// The settings that the server's flags give this log unless it has its own. `None` before version 0.1.7.
+    /// The settings that the server's flags give this log unless it has its own.
     pub(crate) async fn server_settings(
         &self,
         name: &LogName,
@@ -182,7 +122,7 @@ impl Client {
         let call = |mut connection: Connection| {
             let request =
                 extended::ListLogsRequest { only: name.to_string(), ..Default::default() };
-            async move { connection.logs.list_logs(request).await.map_err(Connection::explain) }
+            async move { connection.logs.list_logs(request).await }
         };
         self.unbound().call_with_retries(call).await
     }

@@ -22,8 +22,7 @@
 //! [`TopicProducer`] appends to the partitions of a topic.
 //!
 //! Invariants
-//! - Reads are retried until the retry deadline. So are appends, which are idempotent. On a server without producers,
-//!   an append is retried only if the server certainly didn't append it, or if it has an expected offset.
+//! - Reads are retried until the retry deadline. So are appends, which are idempotent.
 //! - A client of a named log is bound to the log's id, so no retry reaches a log that was deleted and created again.
 //! - If it can't be known whether a batch was appended, the error is [`ClientError::OutcomeUnknown`]. All other errors
 //!   mean that it wasn't, with one exception: the server's disk failed.
@@ -48,7 +47,7 @@ mod dialer;
 mod error;
 mod frames;
 mod groups;
-mod http;
+pub(crate) mod http;
 pub(crate) mod identity_provider;
 pub(crate) mod kafka;
 mod logs;
@@ -71,11 +70,9 @@ pub(crate) use backup::CatalogVersion;
 pub use calls::Client;
 pub use config::{AppenderConfig, ClientConfig, RetryConfig};
 pub(crate) use connection::LogCalls;
-pub(crate) use error::innermost;
 pub use error::{ClientError, Refusal};
 pub use records::{Records, RecordsOptions};
 pub(crate) use servers::connect_directly;
-pub(crate) use status::FullStatus;
 pub use status::LogStatus;
 pub use token::{BadToken, Token};
 pub use topic_producer::{

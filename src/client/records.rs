@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures_util::{Stream, stream};
 use tokio::time::Instant;
 use tonic::Streaming;
 
@@ -136,14 +135,6 @@ impl Records {
         Ok(None)
     }
 
-    /// Converts this into a [`Stream`] of chunks, which ends after an error.
-    pub fn into_stream(self) -> impl Stream<Item = Result<Chunk, ClientError>> + Send {
-        stream::unfold(self, async |mut records| {
-            let chunk = records.next_chunk().await.transpose()?;
-            Some((chunk, records))
-        })
-    }
-
     async fn receive(&mut self) -> Result<Option<extended::ConsumeBatchResponse>, AttemptFailure> {
         if self.options.end.is_some_and(|end| self.position >= end) {
             return Ok(None);
@@ -248,7 +239,7 @@ impl Records {
     }
 
     fn chunk(&mut self, message: extended::ConsumeBatchResponse) -> Result<Chunk, ClientError> {
-        let mut records: Vec<Record> = message.records.into_iter().map(Record::from).collect();
+        let records: Vec<Record> = message.records.into_iter().map(Record::from).collect();
         let missing: Vec<Missing> = message.missing.into_iter().map(Missing::from).collect();
         let is_ordered = records.is_sorted_by(|one, next| one.offset < next.offset)
             && records.first().is_none_or(|first| first.offset >= self.position);
@@ -262,12 +253,6 @@ impl Records {
         let after_missing = missing.last().map(|missing| missing.offsets.end);
         let next = after_records.max(after_missing).max(message.next_offset.map(Offset));
         self.position = self.position.max(next.unwrap_or_default());
-        // A server of 0.1.0 has ignored the filter, and one before 0.1.6 its inverted pattern.
-        if let Some(filter) = &self.filter
-            && (message.next_offset.is_none() || filter.inverted_grep.is_some())
-        {
-            records.retain(|record| filter.matches(&record.borrowed()));
-        }
         Ok(Chunk { records, missing, next: self.position })
     }
 }
@@ -295,39 +280,5 @@ fn request(
         max_records: options.max_records,
         max_bytes: options.max_bytes,
         skip_corrupt: options.skip_corrupt,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::client::ClientConfig;
-
-    #[tokio::test]
-    async fn an_inverted_pattern_holds_although_an_older_server_ignores_it() {
-        let filter = RecordFilter::default().inverted_grep("DEBUG").expect("a pattern");
-        let options = RecordsOptions::default();
-        let sent = request(Offset(0), &options, Some(&filter)).filter.expect("a filter");
-        assert_eq!(sent.grep, "", "an older server would send only the matches");
-        assert_eq!(sent.inverted_grep.as_deref(), Some("DEBUG"));
-
-        let record = |offset, value: &'static str| extended::Record {
-            offset,
-            value: value.into(),
-            ..Default::default()
-        };
-        let unfiltered = extended::ConsumeBatchResponse {
-            records: vec![record(0, "ERROR"), record(1, "DEBUG")],
-            missing: Vec::new(),
-            next_offset: Some(2),
-        };
-        // The client needs an address, although it sends no request.
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-        let address = listener.local_addr().expect("an address").to_string();
-        let client = Client::lazy(&address, ClientConfig::default()).expect("an address");
-        let mut records = client.records(Offset(0), options).matching(filter);
-        let chunk = records.chunk(unfiltered).expect("in order");
-        assert_eq!(Vec::from_iter(chunk.records.iter().map(|record| record.offset)), [Offset(0)]);
-        assert_eq!(chunk.next, Offset(2));
     }
 }

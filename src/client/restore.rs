@@ -1,17 +1,11 @@
 //! The check and the steps of restoring topics, which `log/copies/restore` explains. Each can safely be retried.
 
-use tonic::{Code, Status};
-
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError};
 use crate::log::copies::restore::{RestoredLog, Swap};
 use crate::log::{LogId, LogName, Offset};
-use crate::service::UPGRADE_NEEDED;
-use crate::wire::status::with_code;
 use crate::wire::{extended, v1};
-
-const CANT_REPLACE: &str = "the server can't replace topics, which needs version 0.1.7";
 
 impl Client {
     /// Makes the checks of [`Client::begin_restore`] as if the topics' names were free, and changes nothing.
@@ -21,17 +15,8 @@ impl Client {
         accept_loss: bool,
     ) -> Result<extended::CheckRestoreResponse, ClientError> {
         let request = &v1::RestoreRequest { accept_loss, ..v1::RestoreRequest::of(logs) };
-        let too_old = "the server can't check a restore beforehand, which needs version 0.1.6";
-        let is_replacement = logs.iter().any(|log| log.entry.is_replacement);
         let call = |mut connection: Connection| async move {
-            let checked = connection.logs.check_restore(request.clone()).await;
-            checked.map_err(|status| {
-                // Version 0.1.6 doesn't know the mark of a replacement, and rejects the entry as malformed.
-                if is_replacement && status.message().contains("entry of a log can't be read") {
-                    return upgrade_needed(CANT_REPLACE);
-                }
-                explain_with(status, too_old)
-            })
+            connection.logs.check_restore(request.clone()).await
         };
         self.unbound().call_with_retries(call).await
     }
@@ -56,7 +41,7 @@ impl Client {
         logs.iter_mut().for_each(|log| log.entry.restore_run = run);
         let request = &v1::RestoreRequest { accept_loss, ..v1::RestoreRequest::of(logs) };
         let call = |mut connection: Connection| async move {
-            connection.logs.begin_restore(request.clone()).await.map_err(explain)
+            connection.logs.begin_restore(request.clone()).await
         };
         let begun = self.unbound().call_with_retries(call).await?;
         let invalid = || self.error(AttemptFailure::Protocol("a log has no valid id".to_owned()));
@@ -74,7 +59,7 @@ impl Client {
         chunk: &v1::RestoreChunk,
     ) -> Result<Offset, ClientError> {
         let call = |mut connection: Connection| async move {
-            connection.logs.append_to_restore(chunk.clone()).await.map_err(explain)
+            connection.logs.append_to_restore(chunk.clone()).await
         };
         match self.unbound().call_with_retries(call).await {
             Ok(_) => Ok(Offset(chunk.end_offset)),
@@ -87,7 +72,7 @@ impl Client {
 
     pub(crate) async fn publish_restore(&self, logs: &[RestoredLog]) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
-            connection.logs.publish_restore(v1::RestoreRequest::of(logs)).await.map_err(explain)
+            connection.logs.publish_restore(v1::RestoreRequest::of(logs)).await
         };
         self.unbound().call_with_retries(call).await.map(drop)
     }
@@ -95,8 +80,7 @@ impl Client {
     pub(crate) async fn replace_topics(&self, swap: &Swap) -> Result<(), ClientError> {
         let request = &extended::ReplaceTopicsRequest::of(swap);
         let call = |mut connection: Connection| async move {
-            let replaced = connection.logs.replace_topics(request.clone()).await;
-            replaced.map_err(|status| explain_with(status, CANT_REPLACE))
+            connection.logs.replace_topics(request.clone()).await
         };
         self.unbound().call_with_retries(call).await.map(drop)
     }
@@ -107,27 +91,9 @@ impl Client {
         topics: &[(LogName, Option<LogId>)],
     ) -> Result<(), ClientError> {
         let request = &extended::CancelRestoreRequest::of(topics);
-        let too_old = "the server can't cancel a restore, which needs version 0.1.7";
         let call = |mut connection: Connection| async move {
-            let cancelled = connection.logs.cancel_restore(request.clone()).await;
-            cancelled.map_err(|status| explain_with(status, too_old))
+            connection.logs.cancel_restore(request.clone()).await
         };
         self.unbound().call_with_retries(call).await.map(drop)
     }
-}
-
-/// Says what it means if a server lacks these methods.
-fn explain(status: Status) -> Status {
-    explain_with(status, "the server can't restore topics, which needs version 0.1.5")
-}
-
-fn explain_with(status: Status, message: &str) -> Status {
-    if status.code() != Code::Unimplemented {
-        return status;
-    }
-    upgrade_needed(message)
-}
-
-fn upgrade_needed(message: &str) -> Status {
-    with_code(Code::FailedPrecondition, UPGRADE_NEEDED, message, "upgrade it")
 }

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use prost::Message;
 use tonic::{Code, Response, Status};
 use tonic_types::StatusExt;
 
@@ -19,8 +18,10 @@ pub struct LogStatus {
     /// The first offset still kept.
     pub lowest: Offset,
     /// The stable offset, up to which records can be read. It is the offset that the next append will get, unless a
-    /// transaction is open; see [`Client::append_offset`](super::Client::append_offset).
+    /// transaction is open.
     pub next: Offset,
+    /// The offset that the next append will get.
+    pub append_offset: Offset,
     /// The offset below which no record can be truncated from the tail.
     pub committed: Offset,
     /// The timestamps of the oldest and the newest record, and whether records have checksums.
@@ -39,40 +40,16 @@ pub struct LogStatus {
     pub offsets_at: Vec<Offset>,
     /// The number of places where the log was found damaged when it was opened.
     pub n_damaged: u64,
-}
-
-/// A [`LogStatus`] with the append offset, which that released struct can't get as a field.
-#[derive(Clone, Debug)]
-pub(crate) struct FullStatus {
-    pub(crate) log: LogStatus,
-    pub(crate) append_offset: Offset,
     /// The first of the offsets that a standalone log has lost before its oldest segment.
     pub(crate) first_lost: Option<Offset>,
-    /// The offset at which a read up to the last time in the request ends. `None` before version 0.1.8.
+    /// The offset at which a read up to the last time in the request ends.
     pub(crate) end_of_span: Option<Offset>,
 }
 
-impl FullStatus {
+impl LogStatus {
     /// Where reading stops before the append offset, if it does.
     pub(crate) fn stop(&self) -> Option<ReadStop> {
-        (self.log.next < self.append_offset).then_some(ReadStop::Open { offset: self.log.next })
-    }
-}
-
-impl From<extended::GetLogResponse> for FullStatus {
-    fn from(response: extended::GetLogResponse) -> FullStatus {
-        // A server that doesn't send it has no transactions.
-        let append_offset = Offset(response.append_offset.unwrap_or(response.next_offset));
-        let first_lost = response.first_lost_offset.map(Offset);
-        let end_of_span = response.ends_at.last().copied().map(Offset);
-        FullStatus { log: response.into(), append_offset, first_lost, end_of_span }
-    }
-}
-
-impl From<crate::wire::v1::GetLogResponse> for LogStatus {
-    fn from(response: crate::wire::v1::GetLogResponse) -> LogStatus {
-        let decoded = extended::GetLogResponse::decode(&*response.encode_to_vec());
-        decoded.expect("the same message with more fields").into()
+        (self.next < self.append_offset).then_some(ReadStop::Open { offset: self.next })
     }
 }
 
@@ -82,6 +59,7 @@ impl From<extended::GetLogResponse> for LogStatus {
         LogStatus {
             lowest: Offset(response.lowest_offset),
             next: Offset(response.next_offset),
+            append_offset: Offset(response.append_offset.unwrap_or(response.next_offset)),
             committed: Offset(response.committed_offset),
             ends: Ends {
                 checksums: Option::<Checksums>::from(response.checksums()),
@@ -95,12 +73,14 @@ impl From<extended::GetLogResponse> for LogStatus {
             refusal: response.refusal.map(|refusal| (refusal.code, refusal.message)),
             offsets_at: response.offsets_at.into_iter().map(Offset).collect(),
             n_damaged: response.n_damaged,
+            first_lost: response.first_lost_offset.map(Offset),
+            end_of_span: response.ends_at.last().copied().map(Offset),
         }
     }
 }
 
-/// Turns the status of an unavailable node into the rejection that it names. A node of version 0.1.0 sends its own
-/// offsets with that rejection, and other nodes may have more.
+/// Turns the status of an unavailable node into the rejection that it names. A server that is closing, or has just
+/// lost its leader, still sends its own offsets, and other nodes may have more.
 pub(super) fn reject_unconfirmed(
     response: Response<extended::GetLogResponse>,
 ) -> Result<Response<extended::GetLogResponse>, Status> {

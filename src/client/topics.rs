@@ -1,15 +1,11 @@
 //! Topics: creates, grows, configures, lists and deletes them, with all their logs.
 
-use tonic::{Code, Status};
-
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::logs::is_as_created;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, SettingsChange, TopicSummary};
-use crate::service::UPGRADE_NEEDED;
 use crate::wire::extended;
-use crate::wire::status::with_code;
 
 impl Client {
     /// Creates a topic with all its partitions, or nothing. [`LogName::partition`] names the log of each. If a
@@ -17,8 +13,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `bad_partitions`, `too_many_partitions`, `bad_log_settings`, `topic_has_hole`, or
-    /// `topic_exists`; with `answer_lost` if such a retry finds any other topic. A server without topics responds with
-    /// `upgrade_needed`.
+    /// `topic_exists`; with `answer_lost` if such a retry finds any other topic.
     pub async fn create_topic(
         &self,
         name: &LogName,
@@ -31,7 +26,7 @@ impl Client {
                 partitions: Some(n_partitions),
                 settings: Some(settings.into()),
             };
-            connection.logs.create_topic(request).await.map_err(explain)
+            connection.logs.create_topic(request).await
         };
         if let Some(created) =
             self.unbound().change(call, |refusal| refusal.code == "topic_exists").await?
@@ -87,7 +82,7 @@ impl Client {
                 unset: change.unset_names(),
                 partitions: n_partitions,
             };
-            connection.logs.configure_topic(request).await.map_err(explain)
+            connection.logs.configure_topic(request).await
         };
         self.topic_summary(self.bound_to_topic(name).await?.call_with_retries(call).await?)
     }
@@ -101,7 +96,7 @@ impl Client {
         let call = |mut connection: Connection| async move {
             let (_, log_id) = connection.log_and_id();
             let request = extended::DeleteTopicRequest { topic: name.to_string(), log_id };
-            connection.logs.delete_topic(request).await.map_err(explain)
+            connection.logs.delete_topic(request).await
         };
         let is_gone =
             |refusal: &Refusal| matches!(&*refusal.code, "no_such_topic" | "log_replaced");
@@ -111,11 +106,11 @@ impl Client {
     /// Describes a topic with its logs. Any permission on it will do.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with `no_such_topic` or `upgrade_needed`; or no response in time.
+    /// [`ClientError::Refused`] with `no_such_topic`; or no response in time.
     pub async fn describe_topic(&self, name: &LogName) -> Result<TopicSummary, ClientError> {
         let call = |mut connection: Connection| async move {
             let request = extended::GetTopicRequest { topic: name.to_string() };
-            connection.logs.get_topic(request).await.map_err(explain)
+            connection.logs.get_topic(request).await
         };
         self.topic_summary(self.unbound().call_with_retries(call).await?)
     }
@@ -123,7 +118,7 @@ impl Client {
     /// Lists the topics on which this client has any permission, sorted by name.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with `catalog_damaged` or `upgrade_needed`; or no response in time.
+    /// [`ClientError::Refused`] with `catalog_damaged`; or no response in time.
     pub async fn list_topics(&self) -> Result<Vec<TopicSummary>, ClientError> {
         let client = self.unbound();
         let mut topics = Vec::new();
@@ -131,7 +126,7 @@ impl Client {
         loop {
             let call = |mut connection: Connection| {
                 let request = extended::ListTopicsRequest { after: after.clone(), limit: 0 };
-                async move { connection.logs.list_topics(request).await.map_err(explain) }
+                async move { connection.logs.list_topics(request).await }
             };
             let page = client.call_with_retries(call).await?;
             for topic in page.topics {
@@ -165,13 +160,4 @@ impl Client {
             self.error(AttemptFailure::Protocol("a topic has no valid name or logs".to_owned()))
         })
     }
-}
-
-/// Says what it means if a server lacks a method for topics.
-fn explain(status: Status) -> Status {
-    if status.code() != Code::Unimplemented {
-        return status;
-    }
-    let message = "the server has no methods for topics, which need version 0.1.2";
-    with_code(Code::FailedPrecondition, UPGRADE_NEEDED, message, "upgrade it")
 }

@@ -1,13 +1,9 @@
 //! Transactions of Kafka's producers: lists and aborts them, for operators.
 
-use tonic::{Code, Status};
-
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError};
-use crate::service::UPGRADE_NEEDED;
 use crate::text::transaction_summary::TransactionSummary;
-use crate::wire::status::with_code;
 use crate::wire::v1;
 
 impl Client {
@@ -23,7 +19,7 @@ impl Client {
         loop {
             let call = |mut connection: Connection| {
                 let request = v1::ListTransactionsRequest { after: after.clone(), limit: 0, all };
-                async move { connection.logs.list_transactions(request).await.map_err(explain) }
+                async move { connection.logs.list_transactions(request).await }
             };
             let page = client.call_with_retries(call).await?;
             for transaction in page.transactions {
@@ -41,17 +37,8 @@ impl Client {
     pub(crate) async fn abort_transaction(&self, id: &str) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
             let request = v1::AbortTransactionRequest { id: id.to_owned() };
-            connection.logs.abort_transaction(request).await.map_err(explain)
+            connection.logs.abort_transaction(request).await
         };
         self.unbound().change_once(call).await.map(drop)
     }
-}
-
-/// Says what it means if the server lacks the method.
-fn explain(status: Status) -> Status {
-    if status.code() != Code::Unimplemented {
-        return status;
-    }
-    let message = "the server is older than 0.1.3, and has no transactions";
-    with_code(Code::FailedPrecondition, UPGRADE_NEEDED, message, "upgrade it to use them")
 }

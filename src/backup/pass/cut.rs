@@ -98,7 +98,7 @@ impl BackupPass<'_> {
         }
         // If a log's numbers are still those of the cut, no transaction has ended since, so compaction has relied
         // only on commits that the cut has, too.
-        let now = self.source.cut(self.options.only.as_ref())?.unwrap_or_default();
+        let now = self.source.cut(self.options.only.as_ref())?;
         let numbers_in = |cut: &Cut, log: &Finished| cut.entry(&log.entry).numbers.without_aborts();
         let has_changed = |log: &&Finished| numbers_in(&now, log) != numbers_in(cut, log);
         Ok(logs.iter().filter(is_beyond).find(has_changed).map(|log| &log.entry.name))
@@ -108,10 +108,10 @@ impl BackupPass<'_> {
     pub(super) fn write_cut(&self, cut: &Cut, logs: &[Finished]) -> Result<(), BackupError> {
         let entries = Vec::from_iter(logs.iter().map(|log| log.entry.clone()));
         if self.options.is_restore {
-            let ids = cut.ids.clone().map(|ids| ids.renewed(now_us()));
-            return self.own(self.backup.update(&entries, ids.as_ref()));
+            let ids = cut.ids.clone().renewed(now_us());
+            return self.own(self.backup.update(&entries, Some(&ids)));
         }
-        self.session().update(&entries, cut.ids.as_ref())
+        self.session().update(&entries, Some(&cut.ids))
     }
 
     /// Compacts the logs with transactions. That has to wait for the copy's new catalog, which says which
@@ -184,17 +184,12 @@ pub(super) fn note_failed(outcome: &mut Outcome) {
 /// Marks the logs with transactions if a server hasn't sent all its transactional ids. That is no failure, since nothing
 /// tells whether those ids have written to these logs.
 pub(super) fn note_missing_ids(cut: &Cut, logs: &[Finished], outcome: &mut Outcome) {
-    let cause = match &cut.ids {
-        None => "the server is older than 0.1.4, so upgrade it or back up its directory",
-        Some(ids) if ids.n_hidden > 0 => {
-            "the ACL hides them, so ask for `consume` on `transaction:ID` or on `*`"
-        }
-        Some(_) => return,
-    };
+    if cut.ids.n_hidden == 0 {
+        return;
+    }
     let with_transactions = logs.iter().filter(|log| !log.entry.numbers.is_unused());
     let names = BTreeSet::from_iter(with_transactions.map(|log| &log.entry.name));
     for log in outcome.logs.iter_mut().filter(|log| names.contains(&log.name)) {
         log.may_lack_ids = true;
-        outcome.cause_of_missing_ids = Some(cause);
     }
 }

@@ -17,8 +17,7 @@ impl BackupPass<'_> {
         let mut deleted_to = log.deleted_to;
         if deleted_to.max(missing.start) < missing.end {
             // The deletion may be newer than the cut.
-            deleted_to =
-                self.source.cut(Some(&log.name))?.unwrap_or_default().entry(log).deleted_to;
+            deleted_to = self.source.cut(Some(&log.name))?.entry(log).deleted_to;
         }
         Ok(deleted_to.min(missing.end).max(missing.start))
     }

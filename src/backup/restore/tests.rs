@@ -9,6 +9,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::backup::tests::caller::Silent;
 use crate::client::{CatalogVersion, ClientError, Refusal};
+use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::restore::live::records;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
@@ -218,7 +219,7 @@ impl Server for Fake {
         self.serve(|| {
             Ok(CatalogVersion {
                 logs: self.live()?.entries().into_iter().map(|log| (log, Offset(0))).collect(),
-                ids: None,
+                ids: KeptIds::default(),
                 baselines: None,
                 has_stored_access: false,
             })

@@ -51,13 +51,9 @@ impl Source for Directory<'_> {
         self.reader.deleted_among(ids).map_err(of_source)
     }
 
-    fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
+    fn cut(&self, only: Option<&LogName>) -> Result<Cut, BackupError> {
         let cut = Cut::of_directory(&self.reader, only, |log| self.reader.read(log).map(Arc::new));
-        cut.map(Some).map_err(of_source)
-    }
-
-    fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, BackupError> {
-        Ok(log.clone())
+        cut.map_err(of_source)
     }
 
     fn bounds_to_copy(&self, log: &LogEntry, _: Offset) -> Result<Bounds, BackupError> {

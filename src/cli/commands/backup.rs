@@ -66,9 +66,6 @@ Examples:
   proglog backup /standby --follow --prune --server a:8400 --metrics-addr 127.0.0.1:9400
   proglog backup /var/lib/proglog --kafka kafka-1:9092,kafka-2:9092 --follow";
 
-const OLD_SERVER: &str =
-    "back up the server's directory with --dir instead, which also works while the server runs";
-
 /// Copy logs, settings and cursors into a directory, incrementally, even while in use
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
@@ -222,7 +219,6 @@ fn explain_end(error: anyhow::Error, args: &BackupArgs) -> anyhow::Result<()> {
     let is_whole = backup::has_files(path) && !backup::is_incomplete(path);
     match error.downcast::<Failure>()? {
         failure if args.follow && is_whole && is_signal(&failure) => Ok(()),
-        failure if failure.code == "upgrade_needed" => Err(failure.hint(OLD_SERVER).into()),
         failure => Err(failure.into()),
     }
 }

@@ -162,7 +162,6 @@ fn status(
 ) -> anyhow::Result<Exit> {
     let server = server.client(DEFAULT_SERVER)?;
     let cluster = server.call(server.client.cluster())?;
-    // A node before version 0.1.4 doesn't say.
     let rollback = server.block_on(server.client.rollback_status()).ok();
     let reports = Reports(server.block_on(server.client.health_report()).unwrap_or_default());
     if context.is_json() {

@@ -14,7 +14,7 @@ use crate::cli::system::blocking_client::BlockingClient;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::client::kafka::{FlagCredentials, FlagLogin};
-use crate::client::{ClientConfig, ClientError, FullStatus, RetryConfig, Token};
+use crate::client::{ClientConfig, ClientError, LogStatus, RetryConfig, Token};
 use crate::log::LogName;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
 use crate::security::{Password, PasswordError};
@@ -257,7 +257,7 @@ impl ServerArgs {
         log: &LogName,
         follows: bool,
         times: &[u64],
-    ) -> Result<(BlockingClient, Result<FullStatus, ClientError>), Failure> {
+    ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
         let default = if follows { Duration::MAX } else { RetryConfig::default().total };
         let total = self.retry_for.unwrap_or(default);
         let retry = RetryConfig { total, ..RetryConfig::default() };

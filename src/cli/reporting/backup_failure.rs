@@ -89,7 +89,7 @@ fn with_offsets(failure: Failure, offsets: &Range<Offset>) -> Failure {
 
 fn hint(error: &BackupError) -> Option<String> {
     Some(match error {
-        BackupError::Stopped | BackupError::AllExcluded | BackupError::NoCatalog { .. } => return None,
+        BackupError::Stopped | BackupError::AllExcluded => return None,
         BackupError::Source(error) => error.hint.clone()?,
         BackupError::Destination { error, backup } => hint_for_destination(error, backup)?,
         #[cfg(feature = "program")]

@@ -10,7 +10,7 @@ use tokio::runtime::{Builder, Runtime};
 use super::stop::{CHECK_INTERVAL, Stop};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::client::{Client, ClientConfig, ClientError, FullStatus, RetryConfig};
+use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
 use crate::log::{LogEntry, LogError, LogName};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, resolve};
@@ -43,17 +43,17 @@ impl BlockingClient {
         config: ClientConfig,
         retry_for: Duration,
         times: &[u64],
-    ) -> Result<(BlockingClient, Result<FullStatus, ClientError>), Failure> {
+    ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
         let is_hasty = retry_for < config.retry.total;
         let retry = RetryConfig { total: retry_for, ..config.retry.clone() };
         let mut server = BlockingClient::lazy(address, config)?;
         server.client = server.client.log(log);
 
         let hasty = server.client.with_retry(retry);
-        let mut response = server.block_on(hasty.status(times));
+        let mut response = server.block_on(hasty.info(times));
         // The node that was reached may have stopped just then, while the others run.
         if address.contains(',') && matches!(response, Err(ClientError::Unavailable { .. })) {
-            response = server.block_on(hasty.status(times));
+            response = server.block_on(hasty.info(times));
         }
         // The server can be reached and asks for a retry, perhaps because it is opening its log, so the usual
         // retry timeout applies.
@@ -61,7 +61,7 @@ impl BlockingClient {
             && let Err(ClientError::Refused(refusal)) = &response
             && refusal.retry_after.is_some()
         {
-            response = server.block_on(server.client.status(times));
+            response = server.block_on(server.client.info(times));
         }
 
         if let Err(error) = &response
@@ -102,14 +102,14 @@ impl BlockingClient {
 /// from `now_us`.
 pub(crate) fn resolve_on_server(
     spec: OffsetSpec,
-    status: &FullStatus,
+    status: &LogStatus,
     now_us: u64,
 ) -> Result<ReadRange, LogError> {
     let bounds = ReadBounds {
-        start: status.log.lowest,
-        stable_offset: status.log.next,
+        start: status.lowest,
+        stable_offset: status.next,
         append_offset: status.append_offset,
-        offsets_at: &status.log.offsets_at,
+        offsets_at: &status.offsets_at,
         end_of_span: spec.end_time(now_us).and(status.end_of_span),
     };
     resolve(spec, &bounds)

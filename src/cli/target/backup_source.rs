@@ -90,40 +90,26 @@ impl Source for Target {
                 dir.catalog().and_then(|catalog| catalog.deleted_among(ids)).map_err(of_directory)
             }
             #[cfg(feature = "program")]
-            Target::Server(server) => match server.call(server.client.deleted_among(ids)) {
-                Err(failure) if failure.code == "upgrade_needed" => Ok(Vec::new()),
-                deleted => Ok(deleted?),
-            },
+            Target::Server(server) => Ok(server.call(server.client.deleted_among(ids))?),
         }
     }
 
-    fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
+    fn cut(&self, only: Option<&LogName>) -> Result<Cut, BackupError> {
         match self {
             Target::Directory(dir) => dir
                 .catalog()
                 .and_then(|catalog| Cut::of_directory(catalog, only, |log| dir.refreshed(log)))
-                .map(|cut| Some(cut.undeleting(dir.undeleted.keys())))
+                .map(|cut| cut.undeleting(dir.undeleted.keys()))
                 .map_err(of_directory),
             #[cfg(feature = "program")]
-            Target::Server(server) => match server.call(server.client.catalog(only)) {
-                Ok(catalog) => Ok(Some(Cut::new(
+            Target::Server(server) => {
+                let catalog = server.call(server.client.catalog(only))?;
+                Ok(Cut::new(
                     catalog.logs,
                     catalog.ids,
                     catalog.baselines,
                     catalog.has_stored_access,
-                ))),
-                Err(failure) if failure.code == "upgrade_needed" => Ok(None),
-                Err(failure) => Err(failure.into()),
-            },
-        }
-    }
-
-    fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, BackupError> {
-        match self {
-            Target::Directory(_) => Ok(log.clone()),
-            #[cfg(feature = "program")]
-            Target::Server(_) => {
-                Ok(log.with_cursors(self.cursors(log, None)?.into_iter().map(|it| it.cursor)))
+                ))
             }
         }
     }
@@ -178,12 +164,7 @@ impl Source for Target {
                 .and_then(|catalog| SourceOutcomes::read(catalog, log, end))
                 .map_err(of_directory),
             #[cfg(feature = "program")]
-            Target::Server(server) => match server.call(server.of(log).outcomes(log, end)) {
-                Err(failure) if failure.code == "upgrade_needed" && log.numbers.is_unused() => {
-                    Ok(SourceOutcomes::unused())
-                }
-                outcomes => Ok(outcomes?),
-            },
+            Target::Server(server) => Ok(server.call(server.of(log).outcomes(log, end))?),
         }
     }
 

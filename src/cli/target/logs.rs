@@ -62,8 +62,7 @@ impl Target {
         }
     }
 
-    /// The settings that a server's flags give a log unless it has its own. `None` for a directory, and for a server
-    /// that is too old to say.
+    /// The settings that a server's flags give a log unless it has its own. `None` for a directory.
     #[cfg_attr(
         not(feature = "program"),
         expect(unused_variables, reason = "only a server is asked")

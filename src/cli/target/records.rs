@@ -9,7 +9,7 @@ use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
 use crate::cli::{reporting::exit::Exit, system::blocking_client::resolve_on_server};
 #[cfg(feature = "program")]
-use crate::client::FullStatus;
+use crate::client::LogStatus;
 use crate::log::{FrameForm, Frames, LogEntry, LogError, LogSummary, Offset, ReadStop};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadRange, resolve_in_directory};
@@ -56,7 +56,7 @@ impl Target {
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let times = spec.times(now_us);
-                let status = server.call(server.of(log).status(&times))?;
+                let status = server.call(server.of(log).info(&times))?;
                 resolve_on_server(spec, &status, now_us)?
             }
         })
@@ -103,9 +103,9 @@ impl Target {
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
-                let status = server.call(server.of(log).status(&[]))?;
+                let status = server.call(server.of(log).info(&[]))?;
                 let stop = status.stop();
-                let FullStatus { log: status, append_offset, first_lost, .. } = status;
+                let LogStatus { append_offset, first_lost, .. } = status;
                 let damage = status.refusal.filter(|(code, _)| code == "damaged");
                 let damage = damage.map(|(code, message)| {
                     Failure::new(Exit::Damaged, code, message)

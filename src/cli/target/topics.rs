@@ -11,12 +11,9 @@ use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
 use crate::client::{Client, RetryConfig};
 use crate::log::{
-    CatalogError, LogEntry, LogError, LogName, LogSettings, SettingsChange, TopicAction,
-    TopicChange, TopicSummary,
+    LogEntry, LogError, LogName, LogSettings, SettingsChange, TopicAction, TopicChange,
+    TopicSummary,
 };
-
-/// The code with which a server, or its leader, rejects topics before version 0.1.2.
-const UPGRADE_NEEDED: &str = "upgrade_needed";
 
 /// How long a server may delay a command for the sake of a note.
 #[cfg(feature = "program")]
@@ -25,24 +22,17 @@ const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
 impl Target {
     /// The topics that the caller may see.
     pub(crate) fn topics(&self) -> Result<Vec<TopicSummary>, Failure> {
-        #[cfg(feature = "program")]
-        if let Target::Server(server) = self {
-            match server.call(server.client.list_topics()) {
-                Err(failure) if failure.code == UPGRADE_NEEDED => {}
-                listed => return listed,
-            }
-        }
-        let mut logs = self.summaries()?;
         match self {
             Target::Directory(dir) => {
+                let mut logs = self.summaries()?;
                 let catalog = dir.catalog()?.load()?;
                 let hidden = catalog.staged_logs().filter(|log| catalog.is_restoring(&log.name));
                 logs.extend(hidden.map(|log| dir.summary(&catalog, log).into_staged()));
+                Ok(TopicSummary::group(logs))
             }
             #[cfg(feature = "program")]
-            Target::Server(_) => {}
+            Target::Server(server) => server.call(server.client.list_topics()),
         }
-        Ok(TopicSummary::group(logs))
     }
 
     /// A topic with the offsets that its logs have now. There is at least one log.
@@ -50,14 +40,7 @@ impl Target {
         match self {
             Target::Directory(dir) => Ok(dir.topic(name)?),
             #[cfg(feature = "program")]
-            Target::Server(server) => match server.call(server.client.describe_topic(name)) {
-                Err(failure) if failure.code == UPGRADE_NEEDED => {
-                    let mut topics = TopicSummary::group(self.summaries()?).into_iter();
-                    let missing = CatalogError::NoSuchTopic { name: name.to_string() };
-                    Ok(topics.find(|topic| topic.name == *name).ok_or(LogError::from(missing))?)
-                }
-                described => described,
-            },
+            Target::Server(server) => server.call(server.client.describe_topic(name)),
         }
     }
 
@@ -131,7 +114,7 @@ impl Target {
         }
     }
 
-    /// Changes the settings of all logs of a topic, and adds partitions. An older server changes log after log.
+    /// Changes the settings of all logs of a topic, and adds partitions.
     pub(crate) fn configure_topic(
         &self,
         name: &LogName,
@@ -139,7 +122,7 @@ impl Target {
         settings: SettingsChange,
         max_logs: u64,
     ) -> Result<TopicSummary, Failure> {
-        let configured = match self {
+        match self {
             Target::Directory(dir) => dir
                 .change_topic(name, TopicAction::Configure { n_partitions, settings }, max_logs)
                 .and_then(|()| Ok(dir.topic(name)?)),
@@ -147,16 +130,6 @@ impl Target {
             Target::Server(server) => {
                 server.call(server.client.change_topic(name, n_partitions, settings))
             }
-        };
-        match configured {
-            Err(failure) if failure.code == UPGRADE_NEEDED && n_partitions.is_none() => {
-                let mut topic = self.topic(name)?;
-                for log in &mut topic.logs {
-                    *log = self.configure_log(&log.name, settings)?;
-                }
-                Ok(topic)
-            }
-            configured => configured,
         }
     }
 
@@ -169,7 +142,7 @@ impl Target {
     }
 }
 
-/// Asks for partition 1 first: that costs a server one log instead of all, and version 0.1.1 knows no topics.
+/// Asks for partition 1 first: that costs a server one log instead of all.
 #[cfg(feature = "program")]
 async fn has_further_partitions(client: &Client, topic: &LogName) -> bool {
     let Some(second) = topic.partition(1) else { return false };

@@ -135,14 +135,6 @@ impl SettingsChange {
         unset.map(|key| key.name().to_owned()).collect()
     }
 
-    /// This change without unsetting what version 0.1.1 doesn't know.
-    pub(crate) fn without_unset_packing(self) -> SettingsChange {
-        SettingsChange::from_fn(|key| match self[key] {
-            Some(None) if key.is_about_packing() => None,
-            change => change,
-        })
-    }
-
     /// The change that replaces all settings.
     pub(crate) fn to(settings: LogSettings) -> SettingsChange {
         SettingsChange::from_fn(|key| Some(settings.number(key)))

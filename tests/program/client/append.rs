@@ -51,14 +51,20 @@ async fn rejections_keep_their_codes_and_numbers() {
 }
 
 #[tokio::test]
-async fn an_append_that_may_have_succeeded_is_not_retried() {
-    for fate in [Fate::DoneUnheard, Fate::Lost] {
-        let fake = Fake::with([fate]);
-        let client = client_of(&fake, patient()).await;
-        let error = client.append(batch(&["a", "b"], None)).await.expect_err("no response");
-        assert!(matches!(error, ClientError::OutcomeUnknown { n_records: 2, .. }), "{error}");
-        assert_eq!((error.code(), fake.n_appends()), ("outcome_unknown", 1));
-    }
+async fn an_append_that_may_have_succeeded_is_not_repeated_by_another_producer() {
+    let fake = Fake::with([Fate::DoneUnheard]);
+    let client = client_of(&fake, patient()).await;
+    let error = client.append(batch(&["a", "b"], None)).await.expect_err("no response");
+    assert!(matches!(error, ClientError::OutcomeUnknown { n_records: 2, .. }), "{error}");
+    assert_eq!((error.code(), fake.n_appends()), ("outcome_unknown", 1));
+}
+
+#[tokio::test]
+async fn an_append_that_was_lost_is_retried() {
+    let fake = Fake::with([Fate::Lost]);
+    let client = client_of(&fake, patient()).await;
+    client.append(batch(&["a"], None)).await.expect("appended");
+    assert_eq!((fake.values(), fake.n_appends()), (vec!["a".to_owned()], 2));
 }
 
 #[tokio::test]

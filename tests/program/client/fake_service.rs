@@ -1,17 +1,26 @@
 //! A gRPC service with an in-memory log. Tests choose what happens to each call.
+//!
+//! Its log forgets a producer as soon as it has stored a batch, so it rejects the retry that a real log would recognize.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use futures_util::{Stream, StreamExt, stream};
-use proglog::wire::v1;
+use proglog::log::{LogId, LogName};
 use proglog::wire::v1::log_server::{Log, LogServer};
+use proglog::wire::{extended, v1};
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
+use tonic::body::Body;
+use tonic::codegen::http;
+use tonic::server::Grpc;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, Streaming};
+use tonic_prost::ProstCodec;
+use tower::{ServiceExt, service_fn};
 
 type Responses<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -39,7 +48,10 @@ pub(crate) enum Fate {
 pub(crate) struct Fake {
     pub(crate) fates: Arc<Mutex<Vec<Fate>>>,
     pub(crate) records: Arc<Mutex<Vec<v1::Record>>>,
+    /// Counts the appends that have met a fate.
     pub(crate) n_appends: Arc<Mutex<u64>>,
+    /// The producer and the sequence of each stored batch.
+    pub(crate) stored: Arc<Mutex<Vec<Option<extended::Producer>>>>,
     /// Notified after an append with [`Fate::DoneSilently`] or [`Fate::DoneLate`].
     pub(crate) unheard: Arc<Notify>,
     /// Sends the response to an append with [`Fate::DoneLate`], once notified.
@@ -66,12 +78,72 @@ impl Fake {
     pub(crate) async fn serve(&self) -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let service = LogServer::new(self.clone());
+        let fake = self.clone();
+        let service = service_fn(move |request| fake.clone().respond(request));
         let serving = tonic::transport::Server::builder()
-            .add_service(service)
-            .serve_with_incoming(TcpIncoming::from(listener));
+            .serve_with_incoming(service, TcpIncoming::from(listener));
         tokio::spawn(serving);
         address
+    }
+
+    /// Serves `Log`, and the two methods of `Logs` that an append needs.
+    pub(crate) async fn respond(
+        self,
+        request: http::Request<Body>,
+    ) -> Result<http::Response<Body>, Infallible> {
+        Ok(match request.uri().path() {
+            "/log.v1.Logs/ListLogs" => {
+                let list =
+                    service_fn(move |_: Request<extended::ListLogsRequest>| self.clone().list());
+                Grpc::new(ProstCodec::default()).unary(list, request).await
+            }
+            "/log.v1.Logs/ProduceBatch" => {
+                let produce = service_fn(move |request| self.clone().meet_fate(request));
+                Grpc::new(ProstCodec::default()).unary(produce, request).await
+            }
+            _ => LogServer::new(self).oneshot(request).await?,
+        })
+    }
+
+    async fn list(self) -> Result<Response<extended::ListLogsResponse>, Status> {
+        let log = extended::LogSummary {
+            name: LogName::default().to_string(),
+            log_id: LogId::default().to_string(),
+            ..Default::default()
+        };
+        Ok(Response::new(extended::ListLogsResponse { logs: vec![log], ..Default::default() }))
+    }
+
+    async fn meet_fate(
+        self,
+        request: Request<extended::ProduceBatchRequest>,
+    ) -> Result<Response<v1::ProduceBatchResponse>, Status> {
+        if self.stored.lock().expect("no panic").contains(&request.get_ref().producer) {
+            return Err(rejection(tonic::Code::FailedPrecondition, "PRODUCER_UNKNOWN", &[]));
+        }
+        *self.n_appends.lock().expect("no panic") += 1;
+        let fate = self.fates.lock().expect("no panic").pop().unwrap_or(Fate::Done);
+        match fate {
+            Fate::Done => self.append(request.into_inner()).map(Response::new),
+            Fate::DoneUnheard => {
+                self.append(request.into_inner())?;
+                Err(Status::unavailable("the connection broke"))
+            }
+            Fate::DoneSilently => {
+                self.append(request.into_inner())?;
+                self.unheard.notify_one();
+                std::future::pending().await
+            }
+            Fate::DoneLate => {
+                let response = self.append(request.into_inner())?;
+                self.unheard.notify_one();
+                self.late.notified().await;
+                Ok(Response::new(response))
+            }
+            Fate::Lost => Err(Status::unavailable("the connection broke")),
+            Fate::Rejected(status) => Err(*status),
+            Fate::Ignored => std::future::pending().await,
+        }
     }
 
     pub(crate) fn values(&self) -> Vec<String> {
@@ -83,7 +155,10 @@ impl Fake {
         *self.n_appends.lock().expect("no panic")
     }
 
-    fn append(&self, request: v1::ProduceBatchRequest) -> Result<v1::ProduceBatchResponse, Status> {
+    fn append(
+        &self,
+        request: extended::ProduceBatchRequest,
+    ) -> Result<v1::ProduceBatchResponse, Status> {
         let mut records = self.records.lock().expect("no panic");
         let next = records.len() as u64;
         if let Some(expected) = request.expected_offset.filter(|expected| *expected != next) {
@@ -93,6 +168,7 @@ impl Fake {
                 &[("expected", expected), ("next", next)],
             ));
         }
+        self.stored.lock().expect("no panic").push(request.producer);
         for record in request.records {
             let offset = records.len() as u64;
             records.push(v1::Record { offset, ..record });
@@ -126,31 +202,9 @@ impl Log for Fake {
 
     async fn produce_batch(
         &self,
-        request: Request<v1::ProduceBatchRequest>,
+        _: Request<v1::ProduceBatchRequest>,
     ) -> Result<Response<v1::ProduceBatchResponse>, Status> {
-        *self.n_appends.lock().expect("no panic") += 1;
-        let fate = self.fates.lock().expect("no panic").pop().unwrap_or(Fate::Done);
-        match fate {
-            Fate::Done => self.append(request.into_inner()).map(Response::new),
-            Fate::DoneUnheard => {
-                self.append(request.into_inner())?;
-                Err(Status::unavailable("the connection broke"))
-            }
-            Fate::DoneSilently => {
-                self.append(request.into_inner())?;
-                self.unheard.notify_one();
-                std::future::pending().await
-            }
-            Fate::DoneLate => {
-                let response = self.append(request.into_inner())?;
-                self.unheard.notify_one();
-                self.late.notified().await;
-                Ok(Response::new(response))
-            }
-            Fate::Lost => Err(Status::unavailable("the connection broke")),
-            Fate::Rejected(status) => Err(*status),
-            Fate::Ignored => std::future::pending().await,
-        }
+        Err(Status::unimplemented("produce_batch"))
     }
 
     async fn consume_batch(

@@ -13,10 +13,8 @@ use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use proglog::client::{Client, RecordsOptions};
 use proglog::service::Offset;
-use proglog::wire::v1::log_server::LogServer;
 use tokio::net::TcpListener;
 use tonic::body::Body;
-use tower::ServiceExt;
 
 use crate::client::fake_service::Fake;
 use crate::client::server::{batch, patient};
@@ -33,7 +31,7 @@ const LOST_SERVER: [Page; 6] = [
     (200, "application/grpc", b"\0\0\0\0\x09half"),
 ];
 
-/// Passes each call to a server, and replaces its response if a page is queued. The probe for producers is exempt.
+/// Passes each call to a server, and replaces its response if a page is queued. Lookups are exempt.
 #[derive(Clone, Default)]
 struct Proxy {
     server: Fake,
@@ -57,9 +55,10 @@ impl Proxy {
     }
 
     async fn respond(self, request: Request<Incoming>) -> Result<Response<Body>, Infallible> {
-        let is_probe = request.uri().path() == "/log.v1.Logs/ListLogs";
-        let response = LogServer::new(self.server).oneshot(request).await;
-        if is_probe {
+        let is_lookup =
+            matches!(request.uri().path(), "/log.v1.Logs/ListLogs" | "/log.v1.Log/GetServers");
+        let response = self.server.respond(request.map(Body::new)).await;
+        if is_lookup {
             return response;
         }
         let page = self.pages.lock().expect("no panic").pop_front();

@@ -1,13 +1,20 @@
 //! Reading and following the log, across as many connections as that takes.
 
-use futures_util::StreamExt;
 use proglog::client::{Records, RecordsOptions};
-use proglog::service::Offset;
+use proglog::service::{Chunk, Offset};
 
 use crate::client::server::{Server, batch};
 
 const FOLLOW: RecordsOptions =
     RecordsOptions { end: None, follow: true, max_records: 0, max_bytes: 0, skip_corrupt: false };
+
+async fn all_chunks(mut records: Records) -> Vec<Chunk> {
+    let mut chunks = Vec::new();
+    while let Some(chunk) = records.next_chunk().await.expect("a server") {
+        chunks.push(chunk);
+    }
+    chunks
+}
 
 /// Returns the values of the next records, at least `n_records`.
 async fn next_values(records: &mut Records, n_records: usize) -> Vec<String> {
@@ -31,9 +38,8 @@ async fn a_range_is_read_to_its_end() {
     assert_eq!(next_values(&mut records, 2).await, ["b", "c"]);
     assert_eq!(records.position(), Offset(3));
     assert!(records.next_chunk().await.expect("a server").is_none());
-    let all = client.records(Offset(0), RecordsOptions::default()).into_stream();
-    let chunks: Vec<_> = all.map(|chunk| chunk.expect("a chunk").records.len()).collect().await;
-    assert_eq!(chunks.iter().sum::<usize>(), 4);
+    let chunks = all_chunks(client.records(Offset(0), RecordsOptions::default())).await;
+    assert_eq!(chunks.iter().flat_map(|chunk| &chunk.records).count(), 4);
 }
 
 #[tokio::test]
@@ -89,8 +95,7 @@ async fn records_before_damage_are_read_and_those_after_it_on_demand() {
     let error = records.next_chunk().await.expect_err("damage");
     assert_eq!(error.code(), "corrupt");
     let options = RecordsOptions { skip_corrupt: true, ..RecordsOptions::default() };
-    let chunks: Vec<_> = client.records(Offset(0), options).into_stream().collect().await;
-    let chunks: Vec<_> = chunks.into_iter().map(|chunk| chunk.expect("a chunk")).collect();
+    let chunks = all_chunks(client.records(Offset(0), options)).await;
     assert_eq!(chunks.iter().flat_map(|chunk| &chunk.records).count(), 2);
     let missing: Vec<_> = chunks.iter().flat_map(|chunk| &chunk.missing).collect();
     assert_eq!(missing.len(), 1);

@@ -194,7 +194,7 @@ async fn a_listed_server_of_another_cluster_is_not_used() {
     client.append(batch(&["b"], None)).await.expect("appended by the server that is back");
 }
 
-/// A node of version 0.1.0 reports its own end while it has no leader, as in the middle of an upgrade.
+/// A node reports its own end if it becomes unavailable while it handles the call.
 #[tokio::test]
 async fn the_end_of_an_unavailable_node_is_not_used() {
     for code in ["no_leader", "takes_no_part"] {

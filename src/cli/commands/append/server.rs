@@ -15,7 +15,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::cli::target;
-use crate::client::{FullStatus, TopicProducer, TopicProducerConfig};
+use crate::client::{LogStatus, TopicProducer, TopicProducerConfig};
 use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, LogSummary, Offset, TimeRules};
 use crate::records::partitioner::KeyCheck;
 use crate::service::Batch;
@@ -51,7 +51,7 @@ pub(super) fn append(
         Err(error) => return Err(Failure::from(&error).into()),
     };
 
-    let newest_us = status.as_ref().and_then(|status| status.log.ends.last_timestamp_us);
+    let newest_us = status.as_ref().and_then(|status| status.ends.last_timestamp_us);
     LogNotes::new(context, false).check_time(newest_us);
     let mut target = Target {
         sink: &ServerLog { server: &server, name: &name, newest_us },
@@ -59,7 +59,7 @@ pub(super) fn append(
         next_offset: None,
         max_record_bytes: status
             .as_ref()
-            .map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.log.max_record_bytes),
+            .map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.max_record_bytes),
         max_batch_bytes: MAX_BATCH_BYTES,
         raise_limit: if status.is_some() { RAISE_LIMIT } else { ASSUMED_LIMIT },
         signal_flag: None,
@@ -85,8 +85,8 @@ pub(super) fn append(
 }
 
 /// Fails before any input is read if the server would reject every record.
-fn check_ready(status: &FullStatus, expected: Option<u64>) -> Result<(), Failure> {
-    if let Some((code, message)) = &status.log.refusal {
+fn check_ready(status: &LogStatus, expected: Option<u64>) -> Result<(), Failure> {
+    if let Some((code, message)) = &status.refusal {
         let failure = Failure::new(log_failure::exit_by_code(code), code.clone(), message.clone());
         return Err(failure.hint("records can still be read; don't stop the server before you have looked at its log, which says what to do"));
     }
@@ -180,7 +180,6 @@ impl TopicSink for ServerTopic<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::LogStatus;
     use crate::log::{Durability, Ends};
 
     #[test]
@@ -188,6 +187,7 @@ mod tests {
         let log = |refusal: Option<&str>| LogStatus {
             lowest: Offset(0),
             next: Offset(90),
+            append_offset: Offset(99),
             committed: Offset(90),
             ends: Ends::default(),
             n_segments: 1,
@@ -197,15 +197,11 @@ mod tests {
             refusal: refusal.map(|code| (code.to_owned(), String::new())),
             offsets_at: Vec::new(),
             n_damaged: 0,
+            first_lost: None,
+            end_of_span: None,
         };
         let rejected = |refusal, expected| {
-            let status = FullStatus {
-                log: log(refusal),
-                append_offset: Offset(99),
-                first_lost: None,
-                end_of_span: None,
-            };
-            check_ready(&status, Some(expected)).err().map(|failure| failure.code)
+            check_ready(&log(refusal), Some(expected)).err().map(|failure| failure.code)
         };
         assert_eq!(rejected(None, 99), None);
         assert_eq!(rejected(None, 100).as_deref(), Some("offset_mismatch"));

@@ -95,12 +95,13 @@ pub(super) fn warn_of_lost_deletes(outcome: &Outcome) {
     }
 }
 
-/// Warns of missing transactional ids, unless the `previous` pass has lacked them for the same reason.
+/// Warns of missing transactional ids, unless the `previous` pass has lacked them, too.
 pub(super) fn warn_of_missing_ids(outcome: &Outcome, previous: &Outcome) {
-    let Some(cause) = outcome.cause_of_missing_ids else { return };
-    if previous.cause_of_missing_ids != Some(cause) {
+    let may_lack_ids = |outcome: &Outcome| outcome.logs.iter().any(|log| log.may_lack_ids);
+    if may_lack_ids(outcome) && !may_lack_ids(previous) {
         tracing::warn!(
-            "the backup may lack transactional ids, which Flink needs after a restore: {cause}"
+            "the backup may lack transactional ids, which Flink needs after a restore: the ACL hides them, so ask for \
+             `consume` on `transaction:ID` or on `*`"
         );
     }
 }

@@ -1,5 +1,4 @@
-//! What the nodes report about their scrubs, repairs, certificates, safeguards and votes. A node before version 0.1.5
-//! reports nothing.
+//! What the nodes report about their scrubs, repairs, certificates, safeguards and votes.
 
 use jiff::Timestamp;
 

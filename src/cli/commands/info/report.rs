@@ -70,7 +70,7 @@ pub(super) struct Info {
     pub(super) other_logs: u64,
     #[serde(flatten)]
     pub(super) serving: Option<Serving>,
-    /// `None` if the server is too old to say, or if the catalog can't be read.
+    /// `None` if the server hasn't said, or if the catalog can't be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) rollback: Option<RollbackStatus>,
     /// How current the directory is, if it is a copy.
@@ -88,7 +88,7 @@ pub(super) struct Serving {
     /// Whether the offsets may be stale.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) unconfirmed: bool,
-    /// `None` if the server is too old to say.
+    /// `None` if the server hasn't sent its health report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) scrub: Option<ScrubStatus>,
     /// The damage that the server knows of, in any log.

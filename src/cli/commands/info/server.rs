@@ -7,7 +7,7 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::applied_settings::AppliedSettings;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::topic_notes::describe_restore;
-use crate::client::FullStatus;
+use crate::client::LogStatus;
 use crate::log::{Checksums, LogName};
 use crate::service::{NO_LEADER, TAKES_NO_PART};
 use crate::text::time::display_time;
@@ -29,7 +29,6 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
 
     // With several addresses, the one that responded.
     let responder = server.block_on(server.client.server());
-    // A server of version 0.1.0 lists none.
     let logs = log.is_default().then(|| server.block_on(server.client.list_logs()).ok()).flatten();
     let other_logs = logs.iter().flatten().filter(|log| !log.name.is_default()).count() as u64;
     let summary = server.block_on(server.client.describe_log(log)).ok();
@@ -77,7 +76,7 @@ pub(super) fn unconfirmed(
     args: &ServerArgs,
 ) -> Result<Info, Failure> {
     let server = args.client(address)?;
-    let status = server.call(server.client.log(log).unconfirmed_status())?;
+    let status = server.call(server.client.log(log).unconfirmed_info())?;
     let responder = server.block_on(server.client.server());
     let info = Info {
         rollback: server.block_on(server.client.rollback_status()).ok(),
@@ -87,7 +86,7 @@ pub(super) fn unconfirmed(
 }
 
 impl Info {
-    /// Adds the scrub and its findings. The report of a server before version 0.1.5 is empty.
+    /// Adds the scrub and its findings.
     fn with_health(mut self, log: &LogName, health: GetHealthResponse) -> Info {
         let n_damaged = health.damage.iter().filter(|file| file.log == log.as_str()).count() as u64;
         if n_damaged > self.damaged {
@@ -103,8 +102,7 @@ impl Info {
         self
     }
 
-    fn of_server(address: String, status: &FullStatus, unconfirmed: bool) -> Info {
-        let log = &status.log;
+    fn of_server(address: String, log: &LogStatus, unconfirmed: bool) -> Info {
         Info {
             dir: None,
             log: None,
@@ -113,8 +111,8 @@ impl Info {
             lowest_offset: log.lowest.0,
             first_local_offset: None,
             next_offset: log.next.0,
-            append_offset: status.append_offset.0,
-            stop: status.stop(),
+            append_offset: log.append_offset.0,
+            stop: log.stop(),
             records: log.next.since(log.lowest),
             first_time: log.ends.first_timestamp_us.map(display_time),
             last_time: log.ends.last_timestamp_us.map(display_time),

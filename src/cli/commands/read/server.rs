@@ -22,7 +22,7 @@ use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::blocking_client::{BlockingClient, resolve_on_server};
 use crate::cli::system::signals::stop_flag;
 use crate::cli::target::Scanner;
-use crate::client::{Client, FullStatus, Records, RecordsOptions};
+use crate::client::{Client, LogStatus, Records, RecordsOptions};
 use crate::log::Offset;
 use crate::service::{Chunk, Missing};
 use crate::text::format::RecordFormat;
@@ -43,11 +43,11 @@ pub(super) fn print(
     let now_us = now_us();
     let times = args.offset.times(now_us);
     let (server, status) = connect(address, args, &format, context, &times)?;
-    let stable_offset = status.log.next;
+    let stable_offset = status.next;
     let range = resolve_on_server(args.offset, &status, now_us).map_err(|error| advise(&error))?;
     let scanner: Scanner<'_> =
         &|request, take| request.run_on_server(&server, server.client.clone(), take);
-    disorder::note(args, scanner, range.from, status.log.lowest..stable_offset, context);
+    disorder::note(args, scanner, range.from, status.lowest..stable_offset, context);
     let range = tail::narrow(args, scanner, range, stable_offset)?;
 
     let mut printer = printer(args, format, context, out, (range, stable_offset));
@@ -74,7 +74,7 @@ pub(super) fn connect(
     format: &RecordFormat,
     context: &Context,
     times: &[u64],
-) -> Result<(BlockingClient, FullStatus), Failure> {
+) -> Result<(BlockingClient, LogStatus), Failure> {
     if format.has_position() && args.partition.number.is_none() {
         let message = "%p is a position in a file, which a server doesn't report";
         return Err(Failure::usage(message).hint("read the server's directory instead"));
@@ -237,8 +237,8 @@ async fn watch_for_transaction(client: &Client, position: Offset, context: &Cont
         sleep(pause).await;
         pause = QUESTION_INTERVAL;
         // The stream reports failures.
-        if let Ok(status) = client.unconfirmed_status().await
-            && status.log.next <= position
+        if let Ok(status) = client.unconfirmed_info().await
+            && status.next <= position
         {
             note_stop(context, &context.log, status.stop());
         }

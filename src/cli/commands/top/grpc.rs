@@ -9,9 +9,8 @@ use super::sample::{Counters, Health, Look, Sample};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::blocking_client::runtime;
-use crate::client::{Client, ClientConfig, FullStatus, RetryConfig};
+use crate::client::{Client, ClientConfig, LogStatus, RetryConfig};
 use crate::log::{LogName, LogSummary};
-use crate::service::UPGRADE_NEEDED;
 
 /// The time limit for one sample.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -50,21 +49,18 @@ impl GrpcSource {
         // The list comes first, so that the offsets include each record that the rates count.
         let listed = (*scope == Scope::Unnamed).then(|| runtime.block_on(client.list_logs()));
         // A node without a leader is worth watching, too.
-        let status = runtime.block_on(client.unconfirmed_status());
+        let status = runtime.block_on(client.unconfirmed_info());
         let sample = sample(status.map_err(|error| Failure::from(&error))?);
         let sample = Sample { address: runtime.block_on(client.server()), ..sample };
         Ok(match listed {
             Some(Ok(logs)) => (sample, Some(states(&logs))),
-            // A server that can't list its logs because of its version has only the default log.
-            Some(Err(error)) if error.code() != UPGRADE_NEEDED => {
-                (Sample { appended: None, ..sample }, None)
-            }
-            _ => (sample, None),
+            Some(Err(_)) => (Sample { appended: None, ..sample }, None),
+            None => (sample, None),
         })
     }
 }
 
-fn sample(FullStatus { log: status, append_offset, .. }: FullStatus) -> Sample {
+fn sample(status: LogStatus) -> Sample {
     Sample {
         at: Instant::now(),
         address: None,
@@ -73,7 +69,7 @@ fn sample(FullStatus { log: status, append_offset, .. }: FullStatus) -> Sample {
         committed: Some(status.committed.0),
         n_segments: status.n_segments,
         bytes: status.size_bytes,
-        appended: Some(Counters { records: append_offset.0, bytes: None }),
+        appended: Some(Counters { records: status.append_offset.0, bytes: None }),
         by_topic: None,
         disk: None,
         server: None,

@@ -66,14 +66,10 @@ impl MetricValues<'_> {
         self
     }
 
-    /// Puts the server's totals in the place of the default log's counters. Before version 0.1.8, most are missing, and
-    /// the series of the logs are added up.
+    /// Puts the server's totals in the place of the default log's counters.
     pub(super) fn of_all_logs(mut self) -> Self {
         for series in COUNTERS {
-            let total = self.value(&series.replacen("proglog", "proglog_server", 1));
-            let sum =
-                || Some(self.value(series)? + self.of_named(series).map(|it| it.1).sum::<f64>());
-            if let Some(total) = total.or_else(sum) {
+            if let Some(total) = self.value(&series.replacen("proglog", "proglog_server", 1)) {
                 self.0.insert(series, total);
             }
         }

@@ -119,10 +119,10 @@ impl Server for BlockingClient {
     }
 
     fn start_of(&self, log: &LogEntry) -> Result<Offset, ClientError> {
-        Ok(self.block_on(self.of(log).status(&[]))?.log.lowest)
+        Ok(self.block_on(self.of(log).info(&[]))?.lowest)
     }
 
     fn first_lost(&self, log: &LogEntry) -> Result<Option<Offset>, ClientError> {
-        Ok(self.block_on(self.of(log).status(&[]))?.first_lost)
+        Ok(self.block_on(self.of(log).info(&[]))?.first_lost)
     }
 }
