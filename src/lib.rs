@@ -102,6 +102,8 @@ pub mod server;
 pub mod service;
 #[cfg(feature = "program")]
 pub mod telemetry;
+#[doc(hidden)]
+pub mod testing;
 #[cfg(feature = "text")]
 mod text;
 #[cfg(feature = "text")]

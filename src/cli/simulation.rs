@@ -23,7 +23,7 @@ pub fn serve_kafka(
     listener: TcpListener,
 ) -> impl Future<Output = io::Result<()>> + use<> {
     let logs = LogRegistry::starting(<_>::default(), true);
-    logs.open_all(node.log(), node.logs().service());
+    logs.open(node.log());
     server::simulation::serve_kafka(listener, logs)
 }
 

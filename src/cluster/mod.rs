@@ -36,6 +36,4 @@ pub use self::member::config::{NodeConfig, NodeLimits, PeerTls, Seeds};
 pub(crate) use self::member::sequencer::MAX_RECORD_BYTES;
 pub use self::peers::peer::{Peer, parse_address, parse_name};
 pub use self::raft::Timing;
-pub use logs::cluster_log::ClusterLog;
-pub use logs::cluster_log_set::ClusterLogSet;
 pub use node::Node;

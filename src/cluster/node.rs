@@ -1,15 +1,14 @@
 //! Starts a node and its background tasks.
 
+use std::io;
 use std::sync::Arc;
 
-use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use super::bootstrap::auto_promote;
 use super::health::gossip::{announce_stop, run_gossip};
 use super::health::{certificate_monitor, damage_monitor, disk_monitor, lag_monitor};
 use super::logs::cluster_log::ClusterLog;
-use super::logs::cluster_log_set::ClusterLogSet;
 use super::logs::frontend::Frontend;
 use super::logs::repair;
 use super::member::config::{NodeConfig, NodeLimits, ServerParts};
@@ -21,45 +20,25 @@ use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
 use super::runtime::thread::TaskThread;
 use crate::log::{LogError, LogId, LogName};
+use crate::service::{DiskWatch, LogHandle, Logs, Packing, Retention, ServiceError};
 use crate::telemetry::Metrics;
 use crate::wire::peers::LeaderCause;
 
-/// A running node of a cluster. Dropping it stops it as a crash would; [`ClusterLog::close`] shuts it down gracefully.
+/// A running node of a cluster. Dropping it and the handles of its logs stops it as a crash would; [`Node::close`] shuts
+/// it down gracefully.
 pub struct Node {
-    log: Arc<ClusterLog>,
-    logs: ClusterLogSet,
+    pub(super) frontend: Arc<Frontend>,
+    log: LogHandle,
+    logs: Logs,
     /// Aborted when the node is dropped.
     _tasks: JoinSet<()>,
 }
 
 impl Node {
     /// Starts a node, and returns once it belongs to a cluster, which may have to wait for other nodes. Peers connect
-    /// to `listener`. The directory of version 0.1.0 is migrated, after which that version can't open it.
+    /// to `listener`, and learn `kafka` and `vitals` before the node can lead. A directory of version 0.1.0 is migrated.
     ///
-    /// # Errors
-    /// The errors of opening a log; `HasRecords`: the directory has a standalone log.
-    pub async fn start(
-        listener: TcpListener,
-        config: NodeConfig,
-        metrics: Option<Arc<Metrics>>,
-    ) -> Result<Node, LogError> {
-        Node::start_with_limits(listener, config, NodeLimits::default(), metrics).await
-    }
-
-    /// Like [`Node::start`], with other limits than the default ones.
-    ///
-    /// # Errors
-    /// The errors of [`Node::start`].
-    pub async fn start_with_limits(
-        listener: TcpListener,
-        config: NodeConfig,
-        limits: NodeLimits,
-        metrics: Option<Arc<Metrics>>,
-    ) -> Result<Node, LogError> {
-        Node::start_on(listener, config, limits, ServerParts::default(), metrics).await
-    }
-
-    /// Like [`Node::start`], also in a simulation. Its peers learn `kafka` and `vitals` before it can lead.
+    /// Fails with the errors of opening a log, and with `HasRecords` if the directory has a standalone log.
     pub(crate) async fn start_on(
         listener: impl Listener,
         mut config: NodeConfig,
@@ -103,21 +82,61 @@ impl Node {
         let _ = state.backend.set(Arc::<Frontend>::downgrade(&frontend));
         tasks.spawn(repair::run(Arc::clone(&frontend)));
 
-        let log = Arc::new(ClusterLog::new(
-            Arc::clone(&frontend),
-            &LogName::default(),
-            LogId::default(),
-        )?);
-        let logs = ClusterLogSet(frontend);
-        logs.service().start_transaction_clock();
-        Ok(Node { log, logs, _tasks: tasks })
+        let name = LogName::default();
+        let copy = Arc::new(ClusterLog::new(Arc::clone(&frontend), &name, LogId::default())?);
+        let log = LogHandle::new(&name, LogId::default(), copy, Arc::clone(&frontend) as _);
+        let logs = Logs { backend: Arc::clone(&frontend) as _ };
+        logs.start_transaction_clock();
+        Ok(Node { frontend, log, logs, _tasks: tasks })
+    }
+
+    /// Returns the default log.
+    #[must_use]
+    pub fn log(&self) -> LogHandle {
+        self.log.clone()
+    }
+
+    /// Returns all logs, with their cursors.
+    #[must_use]
+    pub const fn logs(&self) -> &Logs {
+        &self.logs
+    }
+
+    /// Whether this node is the leader, as far as it knows.
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        self.frontend.member.consensus.leader() == Some(self.frontend.member.id())
+    }
+
+    /// Replaces the way in which the disk is monitored, from the next measurement on. While it is nearly full, this
+    /// node rejects records and transfers its leadership.
+    pub fn watch_disk(&self, watch: DiskWatch) {
+        self.frontend.member.disk.set_watch(watch);
+    }
+
+    /// Starts to remove the old segments of all logs whenever this node is the leader; the removal is replicated.
+    /// `retention` is for logs without settings of their own. The cluster's status warns if nodes have different
+    /// limits.
+    ///
+    /// # Errors
+    /// The system can't start a thread.
+    pub fn retain(&self, retention: Retention) -> io::Result<()> {
+        self.frontend.retain(retention)
+    }
+
+    /// Starts to compress and compact this node's copies of all logs, as their settings and `packing` demand.
+    ///
+    /// # Errors
+    /// The system can't start a thread.
+    pub fn pack(&self, packing: Packing) -> io::Result<()> {
+        self.frontend.pack(packing)
     }
 
     /// Begins a shutdown: this node is no longer ready, and transfers leadership, now and whenever it is elected again.
     /// The node still serves its clients. Returns whether it was the leader, and another node has taken over.
     pub(crate) async fn hand_over(&self) -> bool {
-        let Frontend { state, member, .. } = &*self.logs.0;
-        let was_leader = self.log.is_leader();
+        let Frontend { state, member, .. } = &*self.frontend;
+        let was_leader = self.is_leader();
         state.is_stopping.send_replace(true);
         tokio::join!(
             announce_stop(state, member),
@@ -126,15 +145,12 @@ impl Node {
         was_leader && member.consensus.leader().is_some_and(|leader| leader != member.id())
     }
 
-    /// The named logs and the cursors of the cluster.
-    #[must_use]
-    pub fn logs(&self) -> ClusterLogSet {
-        self.logs.clone()
-    }
-
-    /// The default log of the cluster.
-    #[must_use]
-    pub fn log(&self) -> Arc<ClusterLog> {
-        Arc::clone(&self.log)
+    /// Completes the accepted requests, transfers leadership, and closes all logs of the node. A second call returns at
+    /// once.
+    ///
+    /// # Errors
+    /// The error of closing a log.
+    pub async fn close(&self) -> Result<(), ServiceError> {
+        self.frontend.close().await
     }
 }

@@ -10,7 +10,6 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use turmoil::net::{TcpListener, TcpStream};
 
-use super::ClusterLogSet;
 use super::bootstrap::offline::beginning;
 use super::logs::repair::rewrite::repair_segment;
 use super::member::config::{NodeConfig, NodeLimits, ServerParts};
@@ -28,13 +27,13 @@ use crate::log::node::replica::{Replica, ReplicaConfig};
 use crate::log::{Log, LogError, LogId, Offset, PackOptions, Packed};
 use crate::security::AccessTrust;
 use crate::service::audit::Actor;
-use crate::service::{BucketAction, BucketSettings, ServedBucket, ServiceError};
+use crate::service::{BucketAction, BucketSettings, Logs, ServedBucket, ServiceError};
 
-/// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
+/// Starts a node on the current simulated machine, as `serve` would. Its limits are low, so that there are many
 /// checkpoints, snapshots and compressed rounds, and logs are often closed.
 ///
 /// # Errors
-/// The errors of [`Node::start`].
+/// The errors of opening its directory.
 pub async fn start_node(listener: TcpListener, config: NodeConfig) -> Result<Node, LogError> {
     start_node_behind(listener, |stream| stream, config).await
 }
@@ -42,7 +41,7 @@ pub async fn start_node(listener: TcpListener, config: NodeConfig) -> Result<Nod
 /// Like [`start_node`], with a filter on each incoming connection.
 ///
 /// # Errors
-/// The errors of [`Node::start`].
+/// The errors of opening its directory.
 pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     listener: TcpListener,
     filter: impl Fn(TcpStream) -> S + Send + Sync + 'static,
@@ -55,7 +54,7 @@ pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'stati
 /// saves older manifests for `keep`. Its uploads end with its machine.
 ///
 /// # Errors
-/// The errors of [`Node::start`].
+/// The errors of opening its directory.
 pub async fn start_node_with_bucket<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     listener: TcpListener,
     filter: impl Fn(TcpStream) -> S + Send + Sync + 'static,
@@ -72,7 +71,7 @@ pub async fn start_node_with_bucket<S: AsyncRead + AsyncWrite + Unpin + Send + '
     let bucket = Some(ServedBucket::new(bucket.client(), settings));
     let served = ServerParts { bucket, ..ServerParts::default() };
     let node = Node::start_on(Filtered(listener, filter), config, limits(), served, None).await?;
-    let uploads = node.logs().service().start_bucket();
+    let uploads = node.logs().start_bucket();
     tokio::spawn(async move {
         let _uploads = uploads;
         pending::<()>().await;
@@ -85,20 +84,20 @@ pub async fn start_node_with_bucket<S: AsyncRead + AsyncWrite + Unpin + Send + '
 ///
 /// # Errors
 /// There is no leader, it is fenced, or its cycle has failed.
-pub async fn flush_bucket(logs: &ClusterLogSet) -> Result<Vec<String>, ServiceError> {
-    Ok(logs.service().backend.ask_bucket(BucketAction::Flush).await?.problems)
+pub async fn flush_bucket(node: &Node) -> Result<Vec<String>, ServiceError> {
+    Ok(node.logs().backend.ask_bucket(BucketAction::Flush).await?.problems)
 }
 
 /// Whether a node's new packs store what they count towards size limits.
 #[must_use]
-pub fn writes_counts(logs: &ClusterLogSet) -> bool {
-    logs.0.member.consensus.replica().catalog().baselines.is_some()
+pub fn writes_counts(node: &Node) -> bool {
+    node.frontend.member.consensus.replica().catalog().baselines.is_some()
 }
 
 /// The offset of the first record that a node has on its disk; `None` if it lacks the log.
 #[must_use]
-pub fn first_local(logs: &ClusterLogSet, id: LogId) -> Option<Offset> {
-    Some(logs.0.member.consensus.replica().log(id)?.extent().first_local)
+pub fn first_local(node: &Node, id: LogId) -> Option<Offset> {
+    Some(node.frontend.member.consensus.replica().log(id)?.extent().first_local)
 }
 
 /// Restores the newest backup up to a time, or the newest of all, into `dir`.
@@ -136,13 +135,9 @@ fn limits() -> NodeLimits {
 ///
 /// # Errors
 /// The errors of a checkpoint or a pass.
-pub async fn pack(
-    logs: &ClusterLogSet,
-    id: LogId,
-    options: PackOptions,
-) -> Result<Packed, LogError> {
-    let replica = Arc::clone(logs.0.member.consensus.replica());
-    let served = logs.0.state.bucket.get().cloned();
+pub async fn pack(node: &Node, id: LogId, options: PackOptions) -> Result<Packed, LogError> {
+    let replica = Arc::clone(node.frontend.member.consensus.replica());
+    let served = node.frontend.state.bucket.get().cloned();
     let pass = spawn_blocking(move || {
         if options.compact && served.is_some_and(|served| served.is_compaction_paused()) {
             return Ok(Packed::default());
@@ -165,8 +160,8 @@ pub async fn pack(
 ///
 /// # Errors
 /// Why the segment is as it was.
-pub async fn repair(logs: &ClusterLogSet, id: LogId, offset: Offset) -> Result<(), String> {
-    repair_segment(&logs.0, id, offset).await.map(drop).map_err(|error| error.to_string())
+pub async fn repair(node: &Node, id: LogId, offset: Offset) -> Result<(), String> {
+    repair_segment(&node.frontend, id, offset).await.map(drop).map_err(|error| error.to_string())
 }
 
 /// Reads a node's own copy of a log, without the help of its peers. Returns `None` if the node lacks the log.
@@ -174,11 +169,11 @@ pub async fn repair(logs: &ClusterLogSet, id: LogId, offset: Offset) -> Result<(
 /// # Errors
 /// The log can't be opened.
 pub fn read_own_copy<T>(
-    logs: &ClusterLogSet,
+    node: &Node,
     id: LogId,
     read: impl FnOnce(&Log) -> T,
 ) -> Result<Option<T>, LogError> {
-    read_replica(logs.0.member.consensus.replica(), id, read)
+    read_replica(node.frontend.member.consensus.replica(), id, read)
 }
 
 /// Like [`read_own_copy`], for the log as a start would leave it before it replays the WAL.
@@ -204,24 +199,24 @@ fn read_replica<T>(
 
 /// The indexes of the last entry that a node has purged from its WAL, and of the last one that it has applied.
 #[must_use]
-pub fn purged_and_applied(logs: &ClusterLogSet) -> (Option<u64>, Option<u64>) {
-    let consensus = &logs.0.member.consensus;
+pub fn purged_and_applied(node: &Node) -> (Option<u64>, Option<u64>) {
+    let consensus = &node.frontend.member.consensus;
     let purged = consensus.wal().boundary().last;
     (purged.map(|id| id.index), consensus.replica().applied().map(|id| id.index))
 }
 
 /// The stored rules and users, as the guard of a node gets them.
 pub struct StoredRights {
-    logs: ClusterLogSet,
+    logs: Logs,
     trust: AccessTrust,
 }
 
 impl StoredRights {
     /// Begins to renew the node's trust, as `serve --stored-access` does.
     #[must_use]
-    pub fn connect(logs: ClusterLogSet) -> StoredRights {
+    pub fn connect(logs: Logs) -> StoredRights {
         let trust = AccessTrust::default();
-        logs.service().connect_access(&trust);
+        logs.connect_access(&trust);
         StoredRights { logs, trust }
     }
 
@@ -284,7 +279,7 @@ impl StoredRights {
         let of_user = UserChange { name: user.to_owned(), new_id: UserId([0; 16]), credentials };
         let mut outcomes = Vec::new();
         for change in [of_rules, AccessChange::AlterUsers(vec![of_user])] {
-            let logs = self.logs.service();
+            let logs = &self.logs;
             let catalog = logs.backend.read_barrier().await?;
             outcomes.extend(logs.change_access(&Actor::default(), &catalog, change).await?);
         }

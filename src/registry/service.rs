@@ -19,7 +19,7 @@ use super::routes::Route;
 use crate::locks::Mutex;
 use crate::log::{LogError, LogId, LogSettings, TopicAction, TopicChange};
 use crate::service::blocking::spawn_blocking;
-use crate::service::{Batch, Offset, ScanLimits, Schemas, ServiceError, Snapshot};
+use crate::service::{Append, Batch, Offset, Records, ScanLimits, Schemas, ServiceError, Snapshot};
 use crate::telemetry::RegistryStats;
 
 /// How long a request is retried, and the pause before each retry.
@@ -248,7 +248,7 @@ impl SchemaRegistry {
 
     async fn append(&self, log: LogId, batch: Batch) -> std::result::Result<(), ServiceError> {
         let log = self.schemas.logs.get(&self.schemas.topic, Some(log)).await?;
-        log.submit(batch).await?.await.map(drop)
+        log.submit_append(Append::new(Records::Separate(batch), None)).await?.await.map(drop)
     }
 
     /// Whether a change was made although its answer is lost. Deciding it again could make it twice, and so delete two

@@ -1,6 +1,5 @@
 //! Runs a server: one accept loop for each interface that has a listener, and one for probes.
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use super::connection::extra_listeners::ExtraListeners;
 use super::kafka::{self, Broker, KafkaConfig};
 use super::limits::warnings::LimitWarnings;
 use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
-use crate::service::{CommitLog, LocalLog, LocalLogSet, LogRegistry};
+use crate::service::LogRegistry;
 use crate::telemetry::{Metrics, Protocol};
 
 /// Concurrent connections for probes, in total and per address. A kubelet, a load balancer and Prometheus need one
@@ -33,38 +32,9 @@ pub struct Listeners {
     pub grpc: Option<TcpListener>,
 }
 
-/// Serves until a shutdown is requested and all requests have ended or the grace period is over. The log stays open:
-/// the caller closes it afterwards.
-pub async fn run<L: CommitLog>(
-    listeners: Listeners,
-    log: Arc<L>,
-    config: ServerConfig,
-    shutdown: Shutdown,
-) {
-    Server::new(log, config).run(listeners, shutdown).await;
-}
-
-/// Serves like [`run`], and counts in `metrics`, which others may add to. `GET /metrics` shows them all.
-pub async fn run_metered<L: CommitLog>(
-    listeners: Listeners,
-    log: Arc<L>,
-    config: ServerConfig,
-    metrics: Arc<Metrics>,
-    shutdown: Shutdown,
-) {
-    Server::new(log, config).with_metrics(metrics).run(listeners, shutdown).await;
-}
-
-/// A log with everything that is needed to serve it.
+/// Logs with everything that is needed to serve them.
 #[derive(Debug)]
-pub struct Server<L> {
-    service: Service,
-    kind: PhantomData<Arc<L>>,
-}
-
-/// A server without the type of its log, so that it is compiled once.
-#[derive(Debug)]
-struct Service {
+pub struct Server {
     logs: Arc<LogRegistry>,
     config: Arc<ServerConfig>,
     metrics: Arc<Metrics>,
@@ -76,59 +46,39 @@ struct Service {
     has_console: bool,
 }
 
-impl Server<LocalLog> {
-    /// Like [`Server::new`], for all logs of a directory, with their cursors.
-    #[must_use]
-    pub fn for_logs(logs: Arc<LocalLogSet>, config: ServerConfig) -> Server<LocalLog> {
-        let registry = LogRegistry::default();
-        logs.offer(&registry);
-        Server::of_registry(Arc::new(registry), config)
-    }
-}
-
-impl<L: CommitLog> Server<L> {
+impl Server {
     /// Creates a server with metrics of its own. It advertises the addresses that it listens on.
     #[must_use]
-    pub fn new(log: Arc<L>, config: ServerConfig) -> Server<L> {
-        let registry = LogRegistry::default();
-        registry.open_log(log);
-        Server::of_registry(Arc::new(registry), config)
-    }
-
-    pub(crate) fn of_registry(logs: Arc<LogRegistry>, config: ServerConfig) -> Server<L> {
-        let config = Arc::new(config);
+    pub fn new(logs: Arc<LogRegistry>, config: ServerConfig) -> Server {
         Server {
-            service: Service {
-                logs,
-                config,
-                metrics: Arc::default(),
-                advertised: Addresses::default(),
-                external_grpc: None,
-                kafka: None,
-                extra: ExtraListeners::default(),
-                has_console: true,
-            },
-            kind: PhantomData,
+            logs,
+            config: Arc::new(config),
+            metrics: Arc::default(),
+            advertised: Addresses::default(),
+            external_grpc: None,
+            kafka: None,
+            extra: ExtraListeners::default(),
+            has_console: true,
         }
     }
 
     /// Counts in `metrics`, which others may add to. `GET /metrics` shows them all.
     #[must_use]
-    pub fn with_metrics(self, metrics: Arc<Metrics>) -> Server<L> {
-        Server { service: Service { metrics, ..self.service }, ..self }
+    pub fn with_metrics(self, metrics: Arc<Metrics>) -> Server {
+        Server { metrics, ..self }
     }
 
     /// Advertises this HTTP address, as `HOST:PORT`, instead of the one that the server listens on.
     #[must_use]
-    pub fn advertise_http(mut self, address: impl Into<String>) -> Server<L> {
-        self.service.advertised.http = Some(address.into());
+    pub fn advertise_http(mut self, address: impl Into<String>) -> Server {
+        self.advertised.http = Some(address.into());
         self
     }
 
     /// Advertises this gRPC address, as `HOST:PORT`, instead of the one that the server listens on.
     #[must_use]
-    pub fn advertise_grpc(mut self, address: impl Into<String>) -> Server<L> {
-        self.service.advertised.grpc = Some(address.into());
+    pub fn advertise_grpc(mut self, address: impl Into<String>) -> Server {
+        self.advertised.grpc = Some(address.into());
         self
     }
 
@@ -139,48 +89,33 @@ impl<L: CommitLog> Server<L> {
         mut self,
         listener: TcpListener,
         address: impl Into<String>,
-    ) -> Server<L> {
-        self.service.external_grpc = Some((listener, address.into()));
+    ) -> Server {
+        self.external_grpc = Some((listener, address.into()));
         self
     }
 
     /// Whether HTTP has the console at `/console`, as by default.
     #[must_use]
-    pub fn with_console(mut self, has_console: bool) -> Server<L> {
-        self.service.has_console = has_console;
+    pub fn with_console(mut self, has_console: bool) -> Server {
+        self.has_console = has_console;
         self
     }
 
-    pub(crate) fn with_extra_listeners(mut self, extra: ExtraListeners) -> Server<L> {
-        self.service.extra = extra;
+    pub(crate) fn with_extra_listeners(mut self, extra: ExtraListeners) -> Server {
+        self.extra = extra;
         self
     }
 
     /// Serves Kafka's protocol as well.
-    pub(crate) fn with_kafka(mut self, kafka: Option<KafkaConfig>) -> Server<L> {
-        self.service.kafka = kafka;
+    pub(crate) fn with_kafka(mut self, kafka: Option<KafkaConfig>) -> Server {
+        self.kafka = kafka;
         self
     }
 
-    /// Serves until a shutdown is requested and all requests have ended or the grace period is over. The log stays
-    /// open: the caller closes it afterwards.
+    /// Serves until a shutdown is requested and all requests have ended or the grace period is over. The logs stay
+    /// open: the caller closes them afterwards.
     pub async fn run(self, listeners: Listeners, shutdown: Shutdown) {
-        self.service.run(listeners, shutdown).await;
-    }
-
-    /// Serves only health checks and metrics, without TLS and authentication, whatever the configuration says. For a
-    /// kubelet, load balancers and Prometheus, which have no certificate.
-    ///
-    /// `/readyz` fails once `shutdown` is requested. The listener stays until `end` is, so that probes are served while
-    /// the server stops. Neither the connections nor the requests are counted, and they have a limit of their own.
-    pub async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {
-        self.service.run_probes(listener, shutdown, end).await;
-    }
-}
-
-impl Service {
-    async fn run(self, listeners: Listeners, shutdown: Shutdown) {
-        let Service { logs, config, metrics, advertised, external_grpc, kafka, extra, has_console } =
+        let Server { logs, config, metrics, advertised, external_grpc, kafka, extra, has_console } =
             self;
         let addresses = Addresses {
             http: public_address(advertised.http.as_ref(), listeners.http.as_ref()),
@@ -246,7 +181,12 @@ impl Service {
         }
     }
 
-    async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {
+    /// Serves only health checks and metrics, without TLS and authentication, whatever the configuration says. For a
+    /// kubelet, load balancers and Prometheus, which have no certificate.
+    ///
+    /// `/readyz` fails once `shutdown` is requested. The listener stays until `end` is, so that probes are served while
+    /// the server stops. Neither the connections nor the requests are counted, and they have a limit of their own.
+    pub async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {
         let config = Arc::new(ServerConfig {
             protection: Protection::default(),
             max_connections: MAX_PROBE_CONNECTIONS,

@@ -1,14 +1,13 @@
-//! Serves a [`CommitLog`](crate::service::CommitLog), or all logs of a directory, over HTTP, gRPC and Kafka's
-//! protocol, and limits what clients may cost.
+//! Serves logs over HTTP, gRPC and Kafka's protocol, and limits what clients may cost.
 //!
 //! `listen` runs the server, and `serve_connection` passes each connection to `http`, `grpc` or `kafka`. Those import
 //! `connection`, which imports `limits`. The other files are shared by the folders, and import none of them.
 //!
 //! Graceful shutdown
-//! 1. A signal or a test requests the [`Shutdown`] that was passed to [`run`].
+//! 1. A signal or a test requests the [`Shutdown`] that was passed to [`Server::run`].
 //! 2. The listeners are closed, so there are no new connections.
 //! 3. Idle connections are closed, the others after their current request.
-//! 4. Connections that are left after the grace period are dropped, and [`run`] returns.
+//! 4. Connections that are left after the grace period are dropped, and [`Server::run`] returns.
 //! 5. The caller closes the log, which finishes the appends that it has accepted, syncs, and releases its directory.
 //!    Until that is done, [`Server::run_probes`] serves probes.
 //!
@@ -40,7 +39,7 @@ mod status_table;
 pub(crate) use addresses::reachable;
 pub use config::{MIN_HEADER_BYTES, Protection, ServerConfig};
 pub(crate) use connection::extra_listeners::ExtraListeners;
-pub use listen::{Listeners, Server, run, run_metered};
+pub use listen::{Listeners, Server};
 pub(crate) use shutdown::watch_signals;
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown, trigger_on_signals};
 

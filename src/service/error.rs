@@ -21,7 +21,7 @@ pub(crate) const ANSWER_LOST: &str = "answer_lost";
 /// The code of a server without named logs, cursors and producers.
 pub(crate) const UPGRADE_NEEDED: &str = "upgrade_needed";
 
-/// Any failure of a call to a [`CommitLog`](super::CommitLog).
+/// Any failure of a call to a server's logs.
 ///
 /// Variants that a [`LogError`] has, too, print that error's message, except for [`Busy`](ServiceError::Busy).
 #[derive(Clone, Debug, Error)]

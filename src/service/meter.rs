@@ -9,7 +9,7 @@ use crate::telemetry::{Appends, LogMetrics, Metrics};
 
 /// Creates an observer for [`LogConfig::observer`](crate::log::LogConfig::observer). It counts what a log does by
 /// itself, such as syncs, and keeps `progress` up to date while the log is recovered.
-/// [`LocalLog::start_metered`](super::LocalLog::start_metered) counts appends and reads.
+/// A `Meter` counts appends and reads.
 #[must_use]
 pub fn observer(metrics: &Arc<Metrics>, progress: ProgressNote) -> ObserverHandle {
     ObserverHandle::new(Arc::new(MetricsObserver {

@@ -1,8 +1,7 @@
 //! A commit log with an async interface. The servers call it, and know nothing of files.
 //!
-//! [`CommitLog`] is the interface, which a replicated log can have, too. [`LocalLog`] is a log of this machine, and
-//! [`LocalLogSet`] all logs of a directory, with their cursors. Those and a cluster's logs are one private service,
-//! `Logs`, over two backends.
+//! [`Logs`] has all logs of a server, with their cursors, and a [`LogHandle`] is one of them. Both serve two backends:
+//! the directory of a standalone server, which [`LocalLogSet`] starts, and a node of a cluster.
 //!
 //! Invariants
 //! - An acknowledgement means that the batch has the durability that it names. An error before the batch reaches the
@@ -37,32 +36,31 @@ pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures}
 pub use disk::{DiskUse, DiskWatch, WatermarkError, Watermarks};
 pub use error::ServiceError;
 pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
-pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedLog};
+pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, ServedLog};
 pub(crate) use logs::backlog::Backlogs;
 pub(crate) use logs::broker_state::{BrokerState, BrokerWatch};
 pub(crate) use logs::bucket::evicted::{Attempt as ColdAttempt, Evicted};
 pub(crate) use logs::bucket::operator::{fencing_problem, serve_bucket_request};
 pub(crate) use logs::bucket::served::{BucketAction, BucketSettings, ServedBucket};
 pub(crate) use logs::bucket::task::BucketTask;
-pub use logs::commit_log::CommitLog;
 pub(crate) use logs::deletion::Deletion;
 pub(crate) use logs::groups::GroupAccess;
-pub(crate) use logs::handle::LogHandle;
+pub use logs::handle::LogHandle;
+pub(crate) use logs::log_copy::{LogCopy, LogWork, Reply};
 pub use logs::packer::Packing;
 pub(crate) use logs::packer::{
     bytes_to_free_for_pack, free_bytes_for_pack, limit_of_compaction, start_packer,
 };
 pub(crate) use logs::read_permits::{ReadPermits, allow_peer_copy, wait_for_barrier};
-pub(crate) use logs::reads;
-pub(crate) use logs::registry::{LogRegistry, Queued, SubmitError};
+pub use logs::registry::LogRegistry;
+pub(crate) use logs::registry::{Queued, SubmitError};
 pub(crate) use logs::retention::start_retention;
 pub(crate) use logs::schema_topic::{Schemas, Snapshot};
 pub(crate) use logs::schemas::Decoder;
 pub(crate) use logs::scrub::ScrubThread;
 pub(crate) use logs::scrub::recheck::{check_again, disown_foreign_stores};
 pub(crate) use logs::search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};
-pub(crate) use logs::service::Logs;
-pub use logs::starting::StartingLog;
+pub use logs::service::Logs;
 pub(crate) use logs::stats::export as export_logs;
 pub(crate) use logs::times::{end_at_time, end_of_span, truncation_point};
 pub(crate) use logs::transactions::IdLock;
@@ -71,7 +69,6 @@ pub use meter::observer;
 pub(crate) use meter::{AppendStats, Meter};
 pub(crate) use periodic::Background;
 pub use producer::Producer;
-pub use standalone::local::LocalLog;
 pub use standalone::local_set::{LocalLogSet, LocalLogSetConfig};
 pub use types::chunk::{Chunk, Missing, ScanLimits};
 pub(crate) use types::cluster::{BrokerInfo, KafkaAddresses};

@@ -50,7 +50,7 @@ pub(crate) struct Safeguards {
     pub(crate) has_key_url: bool,
 }
 
-/// The default is that of a server which a program embeds.
+/// The default is that of a server within a test's process.
 #[derive(Debug, Default)]
 pub(crate) struct Vitals {
     pub(crate) waits: Arc<Waits>,
@@ -102,7 +102,7 @@ impl Vitals {
 
     /// The problems that [`Vitals::damage`] doesn't list.
     pub(crate) fn problems_without_damage(&self) -> Vec<String> {
-        // A process may embed several servers, and the failure doesn't say whose it is.
+        // A test may run several servers in its process, and the failure doesn't say whose it is.
         let removal = if self.scrub.is_some() { UnsafeRemoval::first_reported() } else { None };
         let removal = removal.map(|failure| {
             format!("{failure}: please report it with this node's log. A restart clears it")
@@ -129,7 +129,7 @@ impl Vitals {
             .collect()
     }
 
-    /// `None` for an embedded server, which has no scrub and doesn't know its safeguards.
+    /// `None` for a test's server, which has no scrub and doesn't know its safeguards.
     pub(crate) fn report(&self, node_id: u64) -> Option<ServerHealth> {
         let scrub = self.scrub.as_ref()?;
         let Safeguards { has_tls, has_logins, has_acl, has_key_url } = self.safeguards;

@@ -2,11 +2,10 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::sync::Arc;
 
 use proglog::log::SyncPolicy;
 use proglog::server::{self, Listeners, ServerConfig};
-use proglog::service::{LocalLog, LocalLogConfig};
+use proglog::service::{LocalLogSet, LogRegistry};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
@@ -68,7 +67,8 @@ pub(crate) fn n_allocations_per_append() -> [usize; 2] {
     let dir = tempfile::tempdir().expect("a directory");
     let runtime = Runtime::new().expect("a runtime");
     let _within = runtime.enter();
-    let log = LocalLog::start(open(&dir, SyncPolicy::Never), &LocalLogConfig::default());
+    let logs = LocalLogSet::start(open(&dir, SyncPolicy::Never), <_>::default(), None);
+    let logs = LogRegistry::of(logs.expect("storage threads").log());
     let [http, grpc] =
         [(); 2].map(|()| runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port"));
     let connect = |listener: &TcpListener| {
@@ -78,11 +78,6 @@ pub(crate) fn n_allocations_per_append() -> [usize; 2] {
     let (_trigger, shutdown) = server::shutdown();
     let config = ServerConfig::for_records_of(1000);
     let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
-    runtime.spawn(server::run(
-        listeners,
-        Arc::new(log.expect("a storage thread")),
-        config,
-        shutdown,
-    ));
+    runtime.spawn(server::Server::new(logs, config).run(listeners, shutdown));
     [over_http(clients.0), over_grpc(clients.1)]
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use proglog::log::{CursorUpdate, Expected, Header, Log, LogConfig, LogName, LogSettings, Offset};
 use proglog::service::{
-    Batch, CommitLog, DiskUse, DiskWatch, LocalLogSet, LocalLogSetConfig, NewRecord, ScanLimits,
+    Batch, DiskUse, DiskWatch, LocalLogSet, LocalLogSetConfig, LogHandle, NewRecord, ScanLimits,
     ServiceError, Watermarks,
 };
 
@@ -138,7 +138,7 @@ impl Server {
         }
     }
 
-    async fn log(&self, log: &str) -> impl CommitLog {
+    async fn log(&self, log: &str) -> LogHandle {
         self.logs.get(&name(log), None).await.expect("a log")
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use proglog::log::fs::{FileSystem, OsFileSystem};
 use proglog::log::{Log, LogConfig, LogName, LogSettings, Offset, SyncPolicy};
 use proglog::service::{
-    Batch, CommitLog, LocalLogSet, LocalLogSetConfig, NewRecord, PendingAppend, Producer, Receipt,
+    Batch, LocalLogSet, LocalLogSetConfig, NewRecord, PendingAppend, Producer, Receipt,
     ServiceError,
 };
 use tokio::runtime::Runtime;

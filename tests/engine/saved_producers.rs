@@ -10,7 +10,7 @@ use proglog::log::{
     SyncPolicy, repair,
 };
 use proglog::service::{
-    Batch, CommitLog, LocalLogSet, LocalLogSetConfig, NewRecord, Producer, ServiceError,
+    Batch, LocalLogSet, LocalLogSetConfig, LogHandle, NewRecord, Producer, ServiceError,
 };
 use tokio::runtime::Runtime;
 
@@ -71,7 +71,7 @@ impl Server {
         Some(Server(logs))
     }
 
-    async fn log(&self, log: &str) -> Result<impl CommitLog, ServiceError> {
+    async fn log(&self, log: &str) -> Result<LogHandle, ServiceError> {
         self.0.get(&name(log), None).await
     }
 

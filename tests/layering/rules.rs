@@ -3,7 +3,7 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 21] = [
+const LAYERS: [(&str, &[&str]); 22] = [
     ("locks", &[]),
     ("platform", &[]),
     ("log", &[]),
@@ -86,6 +86,10 @@ const LAYERS: [(&str, &[&str]); 21] = [
             "text_file",
             "net",
         ],
+    ),
+    (
+        "testing",
+        &["cli", "server", "client", "cluster", "service", "log", "wire", "security", "telemetry"],
     ),
 ];
 

@@ -26,8 +26,9 @@ mod telemetry;
 mod bucket_checks;
 #[path = "../support/callers.rs"]
 mod callers;
-#[path = "../support/fake_log.rs"]
-mod fake_log;
+#[path = "../support/disk_call.rs"]
+#[allow(dead_code, reason = "these suites only let calls fail")]
+mod disk_call;
 #[path = "../support/in_process.rs"]
 mod in_process;
 #[path = "../support/interruptions.rs"]
@@ -38,6 +39,9 @@ mod kafka;
 mod key_lines;
 #[path = "../support/key_updates.rs"]
 mod key_updates;
+#[path = "../support/memory_disk.rs"]
+#[allow(dead_code, reason = "these suites only let calls fail")]
+mod memory_disk;
 #[path = "../support/nodes.rs"]
 mod nodes;
 #[path = "../support/random.rs"]

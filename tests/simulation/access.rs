@@ -43,7 +43,7 @@ impl Oracle {
         let oracle = self.clone();
         cluster.begin_call(node, async move |logs| {
             let started = now();
-            let rights = Arc::new(StoredRights::connect(logs));
+            let rights = Arc::new(StoredRights::connect(logs.logs().clone()));
             oracle.state().nodes.insert(node, Arc::clone(&rights));
             while oracle.check(node, started, rights.names()) {
                 sleep(WATCH_INTERVAL).await;

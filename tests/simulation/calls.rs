@@ -4,7 +4,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use proglog::cluster::ClusterLogSet;
+use proglog::cluster::Node;
 use proglog::service::ServiceError;
 use tokio::task::spawn_local;
 
@@ -15,10 +15,10 @@ use crate::world::World;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Something that the test wants a node to do.
-pub(crate) type Call = Box<dyn FnOnce(ClusterLogSet) -> LocalBoxFuture<'static, ()> + Send>;
+pub(crate) type Call = Box<dyn FnOnce(Arc<Node>) -> LocalBoxFuture<'static, ()> + Send>;
 
 /// Begins the test's calls on a node, until its machine stops.
-pub(crate) async fn serve_calls(name: &'static str, logs: ClusterLogSet, world: World) {
+pub(crate) async fn serve_calls(name: &'static str, logs: Arc<Node>, world: World) {
     let has_work = Arc::clone(&world.state().has_work);
     loop {
         let calls = world.state().calls.remove(name).unwrap_or_default();
@@ -32,7 +32,7 @@ impl Cluster {
     pub(crate) fn begin_call<T: Send + 'static>(
         &self,
         name: &'static str,
-        call: impl AsyncFnOnce(ClusterLogSet) -> T + Send + 'static,
+        call: impl AsyncFnOnce(Arc<Node>) -> T + Send + 'static,
     ) -> mpsc::Receiver<T> {
         let (sender, result) = mpsc::channel();
         let call: Call =
@@ -47,7 +47,7 @@ impl Cluster {
     pub(crate) fn call<T: Send + 'static>(
         &mut self,
         name: &'static str,
-        call: impl AsyncFnOnce(ClusterLogSet) -> T + Send + 'static,
+        call: impl AsyncFnOnce(Arc<Node>) -> T + Send + 'static,
     ) -> T {
         let result = self.begin_call(name, call);
         self.wait_for(name, &result)
@@ -70,7 +70,7 @@ impl Cluster {
         &mut self,
         name: &'static str,
         what: &str,
-        call: impl AsyncFnOnce(ClusterLogSet) -> Result<T, ServiceError> + Clone + Send + 'static,
+        call: impl AsyncFnOnce(Arc<Node>) -> Result<T, ServiceError> + Clone + Send + 'static,
     ) -> T {
         let end = self.elapsed() + TIMEOUT / 4;
         loop {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proglog::service::{ClusterChange, CommitLog, ServerRole};
+use proglog::service::{ClusterChange, ServerRole};
 
 use crate::cluster::Cluster;
 use crate::memory_disk::End;

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::ClusterLog;
 use proglog::log::LogName;
-use proglog::service::{self, CommitLog, NewRecord, Offset, ServiceError};
+use proglog::service::{self, LogHandle, NewRecord, Offset, ServiceError};
 
 use crate::history::{Batch, Found, Response};
 use crate::pace::{self, Pace};
@@ -21,7 +20,7 @@ async fn pause(world: &World, pace: &Pace) {
 }
 
 /// Appends batches whose names begin with `name`. If `expects`, each names the offset that it has to get.
-pub(crate) async fn append(log: Arc<ClusterLog>, world: World, name: String, expects: bool) {
+pub(crate) async fn append(log: LogHandle, world: World, name: String, expects: bool) {
     let mut next = 0;
     for number in 0_u64.. {
         pause(&world, &pace::APPENDS).await;
@@ -41,7 +40,7 @@ pub(crate) async fn append(log: Arc<ClusterLog>, world: World, name: String, exp
 }
 
 /// Appends a batch, and notes the call in the history.
-pub(crate) async fn send(log: &ClusterLog, world: &World, batch: Batch) -> Response {
+pub(crate) async fn send(log: &LogHandle, world: &World, batch: Batch) -> Response {
     let records = batch.values(60).into_iter().map(NewRecord::new).collect();
     let sent = service::Batch { records, expected_offset: batch.expected_offset.map(Offset) };
     let _in_flight = Arc::clone(&world.state().in_flight);
@@ -57,7 +56,7 @@ pub(crate) async fn send(log: &ClusterLog, world: &World, batch: Batch) -> Respo
 }
 
 /// Reads the first record that the node doesn't have yet, and sometimes an earlier one.
-pub(crate) async fn read(log: Arc<ClusterLog>, world: World) {
+pub(crate) async fn read(log: LogHandle, world: World) {
     while world.state().is_busy {
         pause(&world, &pace::OTHERS).await;
         if world.state().random.happens(20) {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::ClusterLog;
-use proglog::service::{CommitLog, ServerRole};
+use proglog::cluster::Node;
+use proglog::service::{LogHandle, ServerRole};
 use turmoil::Sim;
 
 use crate::entropy;
@@ -213,13 +213,17 @@ impl Cluster {
     }
 
     /// The log of a node that runs.
-    pub(crate) fn log(&self, name: &str) -> Option<Arc<ClusterLog>> {
-        self.world.state().hosts[name].log.upgrade()
+    pub(crate) fn log(&self, name: &str) -> Option<LogHandle> {
+        Some(self.node(name)?.log())
+    }
+
+    fn node(&self, name: &str) -> Option<Arc<Node>> {
+        self.world.state().hosts[name].node.upgrade()
     }
 
     /// Whether a node takes itself for the leader.
     pub(crate) fn leads(&self, name: &str) -> bool {
-        self.log(name).is_some_and(|log| log.is_leader())
+        self.node(name).is_some_and(|node| node.is_leader())
     }
 
     pub(crate) fn leader(&self) -> Option<&'static str> {

@@ -1,11 +1,12 @@
 //! A compacted log: each node updates and deletes its keys, packs it, and checks what it has.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use proglog::cluster::Node;
 use proglog::cluster::simulation::pack;
-use proglog::cluster::{ClusterLog, ClusterLogSet};
 use proglog::log::{Header, LogName, LogSettings, PackOptions};
-use proglog::service::{Batch, CommitLog, NewRecord, Offset, Record, ScanLimits, ServiceError};
+use proglog::service::{Batch, LogHandle, NewRecord, Offset, Record, ScanLimits, ServiceError};
 use tokio::time::timeout;
 
 use crate::key_updates::{self, LOG, key_at, value_at};
@@ -15,7 +16,7 @@ use crate::world::World;
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs until the clients are to stop. Calls may fail at any time.
-pub(crate) async fn run(logs: ClusterLogSet, world: World) {
+pub(crate) async fn run(logs: Arc<Node>, world: World) {
     while world.state().is_busy {
         let number = world.state().random.number();
         pace::OTHERS.pause(Duration::from_millis(number % 1000)).await;
@@ -23,7 +24,7 @@ pub(crate) async fn run(logs: ClusterLogSet, world: World) {
     }
 }
 
-async fn step(logs: &ClusterLogSet, world: &World, number: u64) -> Result<(), ServiceError> {
+async fn step(logs: &Node, world: &World, number: u64) -> Result<(), ServiceError> {
     let name = LogName::new(LOG).expect("a name");
     let log = match logs.get(&name, None).await {
         Err(error) if error.code() == "no_such_log" => {
@@ -39,7 +40,7 @@ async fn step(logs: &ClusterLogSet, world: &World, number: u64) -> Result<(), Se
         options.compress = number.is_multiple_of(2);
         options.retain_deletes = Some(Duration::from_secs(1));
         options.memory_bytes = 1 << 16;
-        pack(logs, log.id(), options).await?;
+        pack(logs, log.id, options).await?;
         return check(&log, world).await;
     }
     let next = log.info().next;
@@ -59,7 +60,7 @@ fn record_at(offset: u64) -> NewRecord {
 }
 
 /// Reads all in one chunk, so that no pass comes between.
-async fn check(log: &ClusterLog, world: &World) -> Result<(), ServiceError> {
+async fn check(log: &LogHandle, world: &World) -> Result<(), ServiceError> {
     let limits =
         ScanLimits { end: None, max_records: 1 << 20, max_bytes: 1 << 30, skips_corrupt: false };
     let end = log.info().next;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use proglog::log::LogError;
-use proglog::service::{ClusterChange, CommitLog, ServerInfo, ServerRole, ServiceError};
+use proglog::service::{ClusterChange, ServerInfo, ServerRole, ServiceError};
 
 use crate::cluster::{Cluster, TIMEOUT};
 use crate::world::Order;

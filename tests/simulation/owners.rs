@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use proglog::cluster::ClusterLogSet;
+use proglog::cluster::Node;
 use proglog::log::{CursorUpdate, Expected, LogId, LogName, LogSettings};
-use proglog::service::{Batch, CommitLog, NewRecord, Offset, Producer, ServiceError};
+use proglog::service::{Batch, NewRecord, Offset, Producer, ServiceError};
 use tokio::time::timeout;
 
 use crate::log_owner::{Answer, CURSOR, Call, Owner, summary};
@@ -76,7 +76,7 @@ impl Owners {
     }
 
     /// Makes calls through one node. Once the clients are to stop, it only finishes those that have failed.
-    pub(crate) async fn call(self, logs: ClusterLogSet, world: World) {
+    pub(crate) async fn call(self, logs: Arc<Node>, world: World) {
         loop {
             let (is_busy, [pause, number, random]) = {
                 let mut state = world.state();
@@ -100,7 +100,7 @@ impl Owners {
     }
 
     /// Checks that a node shows each log as its owner knows it. Returns whether it has responded.
-    pub(crate) async fn check(&self, logs: &ClusterLogSet) -> bool {
+    pub(crate) async fn check(&self, logs: &Node) -> bool {
         let owners = self.state().idle.clone();
         for mut owner in owners {
             match send(logs, &owner, &Call::Read).await {
@@ -116,7 +116,7 @@ impl Owners {
     }
 }
 
-async fn send(logs: &ClusterLogSet, owner: &Owner, call: &Call) -> Answer {
+async fn send(logs: &Node, owner: &Owner, call: &Call) -> Answer {
     let transient = [
         "no_leader",
         "catching_up",
@@ -140,11 +140,7 @@ async fn send(logs: &ClusterLogSet, owner: &Owner, call: &Call) -> Answer {
     }
 }
 
-async fn exchange(
-    logs: &ClusterLogSet,
-    owner: &Owner,
-    call: &Call,
-) -> Result<Answer, ServiceError> {
+async fn exchange(logs: &Node, owner: &Owner, call: &Call) -> Result<Answer, ServiceError> {
     let name = LogName::new(&owner.name).expect("a name");
     let id = owner.id.as_deref().and_then(LogId::parse);
     Ok(match *call {
@@ -178,7 +174,7 @@ async fn exchange(
             let values = records.map(|value| String::from_utf8_lossy(&value).into()).collect();
             let cursor =
                 logs.cursors(&name, None, None).await?.pop().map(|found| found.cursor.offset.0);
-            Answer::Log { id: log.id().to_string(), lowest: lowest.0, values, cursor }
+            Answer::Log { id: log.id.to_string(), lowest: lowest.0, values, cursor }
         }
     })
 }

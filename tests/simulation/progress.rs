@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use proglog::service::CommitLog;
-
 use crate::cluster::Cluster;
 use crate::world::DISK_WAIT;
 

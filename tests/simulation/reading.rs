@@ -2,8 +2,7 @@
 
 use std::ops::Range;
 
-use proglog::cluster::ClusterLog;
-use proglog::service::{CommitLog, Offset, ScanLimits, ServiceError};
+use proglog::service::{LogHandle, Offset, ScanLimits, ServiceError};
 
 use crate::history::Records;
 use crate::transactions::{Output, Reading};
@@ -28,7 +27,7 @@ impl Content {
 }
 
 /// Reads at least up to the end that the node knows at its first scan. Each pack in a bucket takes a scan of its own.
-pub(crate) async fn read_from(log: &ClusterLog, start: Offset) -> Result<Content, ServiceError> {
+pub(crate) async fn read_from(log: &LogHandle, start: Offset) -> Result<Content, ServiceError> {
     let limits =
         ScanLimits { end: None, max_records: 1 << 20, max_bytes: 1 << 30, skips_corrupt: false };
     let mut content = Content { offsets: start.0..start.0, records: Records::new() };

@@ -11,11 +11,11 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use proglog::cli::simulation::{Registry, TopicRestore};
-use proglog::cluster::ClusterLogSet;
+use proglog::cluster::Node;
 use proglog::cluster::simulation::pack;
 use proglog::log::fs::FileSystem;
 use proglog::log::{self, CatalogReader, LogConfig, LogName, LogSet, LogSettings, PackOptions};
-use proglog::service::{Batch, CommitLog, NewRecord, Offset, Record, ScanLimits, ServiceError};
+use proglog::service::{Batch, NewRecord, Offset, Record, ScanLimits, ServiceError};
 use serde_json::{Value, json};
 use tokio::task::spawn_local;
 
@@ -67,7 +67,7 @@ fn parse(text: &str) -> Value {
     serde_json::from_str(text).expect("JSON")
 }
 
-async fn records(logs: &ClusterLogSet) -> Result<Vec<Record>, ServiceError> {
+async fn records(logs: &Node) -> Result<Vec<Record>, ServiceError> {
     let limits =
         ScanLimits { end: None, max_records: 1 << 20, max_bytes: 1 << 30, skips_corrupt: false };
     Ok(logs.get(&topic(), None).await?.scan(Offset(0), limits).await?.records)
@@ -111,7 +111,7 @@ impl Scene {
             let registry = match running {
                 Some(registry) => registry,
                 None => {
-                    let Ok(new) = Registry::new(&logs).await else { return (500, String::new()) };
+                    let new = Registry::new(&logs);
                     let new = Arc::new(new);
                     registries.lock().expect("no panic").insert(node, Arc::downgrade(&new));
                     let held = Arc::clone(&new);
@@ -263,7 +263,7 @@ impl Scene {
                 options.compact = true;
                 options.retain_deletes = Some(Duration::from_millis(100));
                 options.memory_bytes = 1 << 16;
-                pack(&logs, logs.get(&topic(), None).await?.id(), options).await?;
+                pack(&logs, logs.get(&topic(), None).await?.id, options).await?;
                 let has_markers = records(&logs).await?.iter().any(|it| it.value.is_empty());
                 if has_markers { Err(ServiceError::Closed) } else { Ok(()) }
             });

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::cli::simulation::TopicRestore;
-use proglog::cluster::ClusterLogSet;
-use proglog::service::{CommitLog, Offset, ServiceError};
+use proglog::cluster::Node;
+use proglog::service::{Offset, ServiceError};
 
 use crate::cases::{THREE, run};
 use crate::cluster::Cluster;
@@ -36,7 +36,7 @@ impl Troubled {
     /// Lets a fault meet a request, and then repeats the request until it succeeds, as the command would.
     fn request<T: Send + 'static>(
         &mut self,
-        request: impl AsyncFnOnce(ClusterLogSet) -> Result<T, ServiceError> + Clone + Send + 'static,
+        request: impl AsyncFnOnce(Arc<Node>) -> Result<T, ServiceError> + Clone + Send + 'static,
     ) -> T {
         self.faults.rotate_left(1);
         let fault = self.faults[0];
@@ -82,7 +82,7 @@ impl Cluster {
 }
 
 /// Reads the partitions up to the first one that is hidden.
-async fn read(logs: &ClusterLogSet) -> Result<Vec<Content>, ServiceError> {
+async fn read(logs: &Node) -> Result<Vec<Content>, ServiceError> {
     let mut found = Vec::new();
     for name in restore_source::names() {
         let log = match logs.get(&name, None).await {

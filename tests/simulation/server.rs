@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use proglog::cli::simulation::serve_kafka;
 use proglog::cluster::simulation::{Machine, start_node_behind, start_node_with_bucket};
-use proglog::cluster::{ClusterLog, Node, NodeConfig, Peer, Seeds, Timing};
+use proglog::cluster::{Node, NodeConfig, Peer, Seeds, Timing};
 use proglog::log::{LogConfig, LogError, LogName};
 use proglog::service::{
-    CommitLog, DiskUse, DiskWatch, Offset, Packing, ProgressNote, Retention, ServiceError,
+    DiskUse, DiskWatch, LogHandle, Offset, Packing, ProgressNote, Retention, ServiceError,
     Watermarks,
 };
 use tokio::task::spawn_local;
@@ -105,7 +105,7 @@ pub(crate) async fn run(
         None => start_node_behind(listener, filter, config).await,
     };
     let node = match started {
-        Ok(node) => node,
+        Ok(node) => Arc::new(node),
         // The test stops the machine.
         Err(error) => {
             let is_damaged = matches!(error, LogError::NodeDamaged { .. });
@@ -113,11 +113,11 @@ pub(crate) async fn run(
             return pending().await;
         }
     };
-    node.log().watch_disk(disk_watch(name, world.clone()))?;
+    node.watch_disk(disk_watch(name, world.clone()));
     let number = {
         let mut state = world.state();
         let host = state.hosts.get_mut(name).expect("a host");
-        host.log = Arc::downgrade(&node.log());
+        host.node = Arc::downgrade(&node);
         host.n_starts += 1;
         host.n_starts
     };
@@ -127,25 +127,25 @@ pub(crate) async fn run(
     }
     tokio::spawn(clients::read(node.log(), world.clone()));
     let owners = world.state().owners.clone();
-    tokio::spawn(owners.call(node.logs(), world.clone()));
-    tokio::spawn(compaction::run(node.logs(), world.clone()));
-    spawn_local(calls::serve_calls(name, node.logs(), world.clone()));
-    spawn_local(transacting::look_after(name, node.logs(), world.clone()));
+    tokio::spawn(owners.call(Arc::clone(&node), world.clone()));
+    tokio::spawn(compaction::run(Arc::clone(&node), world.clone()));
+    spawn_local(calls::serve_calls(name, Arc::clone(&node), world.clone()));
+    spawn_local(transacting::look_after(name, Arc::clone(&node), world.clone()));
     let kafka = TcpListener::bind((Ipv4Addr::UNSPECIFIED, kafka_client::PORT)).await?;
     spawn_local(serve_kafka(&node, kafka));
-    node.log().retain(Retention::default())?;
-    tokio::spawn(start_packer(node.log(), world.clone()));
+    node.retain(Retention::default())?;
+    tokio::spawn(start_packer(Arc::clone(&node), world.clone()));
     follow_orders(name, &node, &world).await
 }
 
 /// Starts the packer late, as if it were busy with another log, so that retention meets records which wait for it.
-async fn start_packer(log: Arc<ClusterLog>, world: World) {
+async fn start_packer(node: Arc<Node>, world: World) {
     let delay_ms = world.state().random.within(0..=MAX_PACKER_DELAY.as_millis() as u64);
     sleep(Duration::from_millis(delay_ms)).await;
     let mut packing = Packing::default();
     packing.delay = COMPACTION_DELAY;
     packing.memory_bytes = 1 << 16;
-    log.pack(packing).expect("a simulation starts no thread");
+    node.pack(packing).expect("a simulation starts no thread");
 }
 
 async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoil::Result {
@@ -155,7 +155,7 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
         sleep(ORDER_PAUSE).await;
         let order = world.state().hosts.get_mut(name).expect("a host").orders.pop_front();
         match order {
-            Some(Order::Read) if !world.state().is_busy && !owners.check(&node.logs()).await => {
+            Some(Order::Read) if !world.state().is_busy && !owners.check(node).await => {
                 world.state().hosts.get_mut(name).expect("a host").orders.push_back(Order::Read);
             }
             Some(Order::Read) => match read_all(name, &node.log(), world).await {
@@ -197,7 +197,7 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
 }
 
 /// Reads all records, and returns where they end.
-async fn read_all(name: &str, log: &ClusterLog, world: &World) -> Result<u64, ServiceError> {
+async fn read_all(name: &str, log: &LogHandle, world: &World) -> Result<u64, ServiceError> {
     let content = read_from(log, log.latest_info().await?.lowest).await?;
     world.see(name, content.records);
     Ok(content.offsets.end)

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use proglog::service::CommitLog;
-
 use crate::cases::{THREE, begin, run};
 use crate::cluster::Cluster;
 use crate::firewall::MTU;

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::ClusterLogSet;
+use proglog::cluster::Node;
 use proglog::log::LogName;
-use proglog::service::{CommitLog, Offset, ServiceError};
+use proglog::service::{Offset, ServiceError};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -53,7 +53,7 @@ async fn run_clients(world: World, workload: Arc<Workload>, network: Simulated) 
 }
 
 /// Reads and truncates a node's outputs, once there is a workload.
-pub(crate) async fn look_after(name: &'static str, logs: ClusterLogSet, world: World) {
+pub(crate) async fn look_after(name: &'static str, logs: Arc<Node>, world: World) {
     loop {
         let pause = Duration::from_secs(world.state().pause_factor);
         pace::OTHERS.pause(pause).await;
@@ -74,7 +74,7 @@ pub(crate) async fn look_after(name: &'static str, logs: ClusterLogSet, world: W
 /// Sometimes truncates the results. Then reads the output, and returns how far it got.
 async fn step(
     name: &str,
-    logs: &ClusterLogSet,
+    logs: &Node,
     output: Output,
     world: &World,
     workload: &Workload,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
-use proglog::cluster::ClusterLog;
+use proglog::cluster::Node;
 use proglog::service::ClusterChange;
 use tokio::sync::Notify;
 
@@ -75,8 +75,8 @@ pub(crate) struct Host {
     pub(crate) longest_from: BTreeMap<&'static str, usize>,
     /// Whether the node has rejected its directory as damaged.
     pub(crate) is_damaged: bool,
-    /// The log, as long as the node runs.
-    pub(crate) log: Weak<ClusterLog>,
+    /// The node, as long as it runs.
+    pub(crate) node: Weak<Node>,
     pub(crate) orders: VecDeque<Order>,
     /// Where the records end that the node has read last.
     pub(crate) end: Option<u64>,
@@ -107,7 +107,7 @@ impl World {
                 disk_bytes: DISK_BYTES,
                 longest_from: BTreeMap::new(),
                 is_damaged: false,
-                log: Weak::new(),
+                node: Weak::new(),
                 orders: VecDeque::new(),
                 end: None,
                 n_starts: 0,

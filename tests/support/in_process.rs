@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
 use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{CommitLog, LocalLog, LocalLogConfig, LocalLogSet, LocalLogSetConfig};
+use proglog::service::{LocalLogSet, LocalLogSetConfig, LogRegistry};
+use proglog::testing::FakeLog;
+use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -23,31 +25,49 @@ pub(crate) struct Server {
     logs: Option<Arc<LocalLogSet>>,
     trigger: ShutdownTrigger,
     running: JoinHandle<()>,
+    /// The directory beside a fake log.
+    _dir: Option<TempDir>,
 }
 
 impl Server {
     /// Serves all logs in `dir`, as `serve` does.
     pub(crate) fn of_dir(dir: &Path, log: LogConfig, config: ServerConfig) -> Server {
-        let log = Log::open(dir, log).expect("a log");
-        let logs = LocalLogSet::start(log, LocalLogSetConfig::default(), None);
-        let logs = Arc::new(logs.expect("storage threads"));
-        let server = server::Server::for_logs(Arc::clone(&logs), config);
-        Server { logs: Some(logs), ..Server::start(server, listen_at(ANY_PORT)) }
+        Server::of_logs(open_logs(dir, log), config, listen_at(ANY_PORT))
     }
 
-    /// Serves a single log, such as a fake one. `serve` doesn't take this path.
-    pub(crate) fn of_log(log: Arc<impl CommitLog>, config: ServerConfig) -> Server {
-        Server::start(server::Server::new(log, config), listen_at(ANY_PORT))
+    /// Serves these logs, with gRPC on this listener.
+    pub(crate) fn of_logs(
+        logs: LocalLogSet,
+        config: ServerConfig,
+        for_grpc: TcpListener,
+    ) -> Server {
+        let registry: Arc<LogRegistry> = Arc::default();
+        logs.offer(&registry);
+        let server = server::Server::new(registry, config);
+        Server { logs: Some(Arc::new(logs)), ..Server::start(server, for_grpc) }
+    }
+
+    /// Serves an empty directory whose default log is a fake one.
+    pub(crate) fn of_fake(fake: FakeLog, config: ServerConfig) -> Server {
+        let dir = tempfile::tempdir().expect("a directory");
+        let logs = open_logs(dir.path(), LogConfig::default());
+        let server = Server::of_registry(LogRegistry::of(fake.replacing_default_of(&logs)), config);
+        Server { logs: Some(Arc::new(logs)), _dir: Some(dir), ..server }
+    }
+
+    /// Serves a registry, which may get its logs later.
+    pub(crate) fn of_registry(registry: Arc<LogRegistry>, config: ServerConfig) -> Server {
+        Server::start(server::Server::new(registry, config), listen_at(ANY_PORT))
     }
 
     /// Serves gRPC on this listener, and HTTP on any port.
-    pub(crate) fn start(server: server::Server<impl CommitLog>, for_grpc: TcpListener) -> Server {
+    pub(crate) fn start(server: server::Server, for_grpc: TcpListener) -> Server {
         let for_http = listen_at(ANY_PORT);
         let [http, grpc] = [&for_http, &for_grpc].map(|it| it.local_addr().expect("an address"));
         let listeners = Listeners { http: Some(for_http), grpc: Some(for_grpc) };
         let (trigger, shutdown) = server::shutdown();
         let running = tokio::spawn(server.run(listeners, shutdown));
-        Server { http, grpc, logs: None, trigger, running }
+        Server { http, grpc, logs: None, trigger, running, _dir: None }
     }
 
     pub(crate) fn logs(&self) -> &Arc<LocalLogSet> {
@@ -84,7 +104,7 @@ pub(crate) fn defaults() -> ServerConfig {
     ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES)
 }
 
-pub(crate) fn local_log(dir: &Path, config: LogConfig) -> LocalLog {
+pub(crate) fn open_logs(dir: &Path, config: LogConfig) -> LocalLogSet {
     let log = Log::open(dir, config).expect("a log");
-    LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread")
+    LocalLogSet::start(log, LocalLogSetConfig::default(), None).expect("storage threads")
 }

@@ -7,11 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use proglog::cluster::{
-    ClusterLog, ClusterLogSet, Node, NodeConfig, NodeLimits, Peer, Seeds, Timing,
-};
+use proglog::cluster::{Node, NodeConfig, Peer, Seeds, Timing};
 use proglog::log::{LogConfig, LogError, Offset};
-use proglog::service::{Batch, CommitLog, NewRecord, ProgressNote, ScanLimits, ServiceError};
+use proglog::service::{Batch, LogHandle, NewRecord, ProgressNote, ScanLimits, ServiceError};
 use proglog::telemetry::{ExpositionFormat, Metrics};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -92,15 +90,6 @@ impl Nodes {
         names: &[&str],
         change: impl Fn(NodeConfig) -> NodeConfig,
     ) -> Nodes {
-        Nodes::bootstrap_with_limits(names, change, NodeLimits::default()).await
-    }
-
-    /// Like [`Nodes::bootstrap_with`], with other limits for the logs.
-    pub(crate) async fn bootstrap_with_limits(
-        names: &[&str],
-        change: impl Fn(NodeConfig) -> NodeConfig,
-        limits: NodeLimits,
-    ) -> Nodes {
         let dir = tempfile::tempdir().expect("a directory");
         let mut listeners = Vec::new();
         let mut peers = Vec::new();
@@ -114,7 +103,7 @@ impl Nodes {
         let started = servers.map(|((listener, Peer { name, address }), metrics)| {
             let seeds = Seeds::Found(peers.clone());
             let config = config(name, dir.path().join(name), address, seeds);
-            Node::start_with_limits(listener, change(config), limits, Some(Arc::clone(metrics)))
+            Node::start(listener, change(config), Some(Arc::clone(metrics)))
         });
         let nodes = join_all(started).await.into_iter();
         let nodes = nodes.map(|node| Some(node.expect("a node that starts"))).collect();
@@ -125,13 +114,12 @@ impl Nodes {
         self.nodes.len()
     }
 
-    pub(crate) fn log(&self, number: usize) -> Arc<ClusterLog> {
-        self.nodes[number].as_ref().expect("a node that runs").log()
+    pub(crate) fn node(&self, number: usize) -> &Node {
+        self.nodes[number].as_ref().expect("a node that runs")
     }
 
-    #[allow(dead_code, reason = "not every test binary needs it")]
-    pub(crate) fn logs(&self, number: usize) -> ClusterLogSet {
-        self.nodes[number].as_ref().expect("a node that runs").logs()
+    pub(crate) fn log(&self, number: usize) -> LogHandle {
+        self.node(number).log()
     }
 
     pub(crate) fn dir(&self, number: usize) -> PathBuf {
@@ -143,7 +131,7 @@ impl Nodes {
         until("a leader", async || {
             let running = self.nodes.iter().enumerate();
             let mut running = running.filter_map(|(number, node)| Some((number, node.as_ref()?)));
-            running.find(|(_, node)| node.log().is_leader()).map(|(number, _)| number)
+            running.find(|(_, node)| node.is_leader()).map(|(number, _)| number)
         })
         .await
     }
@@ -176,7 +164,7 @@ impl Nodes {
     /// Ends a node in order.
     pub(crate) async fn stop(&mut self, number: usize) {
         let node = self.nodes[number].take().expect("a node that runs");
-        node.log().close().await.expect("a clean end");
+        node.close().await.expect("a clean end");
     }
 
     /// Starts a node again, at the address that it had.

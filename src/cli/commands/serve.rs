@@ -65,8 +65,8 @@ use crate::server::{
 };
 use crate::service::vitals::{ScrubState, Vitals};
 use crate::service::{
-    self, BucketTask, DiskWatch, LocalLog, LocalLogSetConfig, LogRegistry, Logs, Packing,
-    ProgressNote, ScrubThread, ServedBucket, ServiceError,
+    self, BucketTask, DiskWatch, LocalLogSetConfig, LogRegistry, Logs, Packing, ProgressNote,
+    ScrubThread, ServedBucket, ServiceError,
 };
 use crate::telemetry::Metrics;
 
@@ -188,10 +188,7 @@ async fn serve(
     let vitals = watch_vitals(args, &config.protection, &scrub, &metrics);
     let logs = LogRegistry::starting(progress.clone(), node.is_some());
     let logs = Arc::new(logs.with_vitals(Arc::clone(&vitals)));
-    let server = |config| {
-        Server::<LocalLog>::of_registry(Arc::clone(&logs), config)
-            .with_metrics(Arc::clone(&metrics))
-    };
+    let server = |config| Server::new(Arc::clone(&logs), config).with_metrics(Arc::clone(&metrics));
 
     let addresses = BoundAddresses::of(&ports, &vitals)?;
     let node = node.zip(ports.peers.take());
@@ -214,7 +211,7 @@ async fn serve(
     let mut tasks = Tasks::default();
     let start = async {
         let opened = open.insert(opener.run().await?);
-        tasks.start(opened.service(), args, &metrics, scrub)?;
+        tasks.start(opened.logs().clone(), args, &metrics, scrub)?;
         use_stored_access(&logs.vitals, opened, context);
         opened.offer(&logs);
         addresses.publish(&context.dir, args.security.has_tls_or_logins());
@@ -251,9 +248,9 @@ async fn serve(
 /// Lets the guard use the stored rules and users, if the server has `--stored-access`.
 fn use_stored_access(vitals: &Vitals, opened: &Opened, context: &Context) {
     if let Some(trust) = vitals.guard.as_ref().and_then(|guard| guard.access_trust()) {
-        opened.service().connect_access(trust);
+        opened.logs().connect_access(trust);
         security_args::warn_if_world_readable(&context.dir);
-    } else if opened.service().has_stored_access() {
+    } else if opened.logs().has_stored_access() {
         tracing::warn!(
             "the directory has stored ACL rules or users, which this server ignores; to use them, start it with \
              --stored-access, which needs --acl-policy-file and a login such as --users-file"

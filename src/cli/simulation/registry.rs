@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::cluster::ClusterLogSet;
+use crate::cluster::Node;
 use crate::log::LogName;
 use crate::registry::{Permissions, ROUTES, Request, Route, SchemaRegistry};
 use crate::security::{AccessError, Need};
-use crate::service::{LogRegistry, Schemas, ServiceError};
+use crate::service::{LogRegistry, Schemas};
 
 /// A registry that reads its topic only for a request, so a node that gets none falls behind.
 #[derive(Debug)]
@@ -26,13 +26,11 @@ impl Permissions for Unrestricted {
 
 impl Registry {
     /// Creates a registry that has read nothing yet.
-    ///
-    /// # Errors
-    /// The node can't open its default log.
-    pub async fn new(node: &ClusterLogSet) -> Result<Registry, ServiceError> {
+    #[must_use]
+    pub fn new(node: &Node) -> Registry {
         let logs = LogRegistry::starting(<_>::default(), true);
-        logs.open_all(Arc::new(node.get(&LogName::default(), None).await?), node.service());
-        Ok(Registry(Arc::new(SchemaRegistry::new(Arc::new(Schemas::new(Arc::new(logs)))))))
+        logs.open(node.log());
+        Registry(Arc::new(SchemaRegistry::new(Arc::new(Schemas::new(Arc::new(logs))))))
     }
 
     /// Responds to a line such as `GET /subjects?deleted=true` with a status and a body.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::cluster::ClusterLogSet;
+use crate::cluster::Node;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{CatalogReader, LogError, LogName, Offset};
@@ -22,7 +22,7 @@ impl TopicRestore {
     /// # Errors
     /// The directory can't be read, or the request has failed.
     pub async fn begin(
-        node: &ClusterLogSet,
+        node: &Node,
         dir: Arc<CatalogReader>,
         topic: &LogName,
         n_skipped: u64,
@@ -38,7 +38,7 @@ impl TopicRestore {
             )?);
         }
         let mut restore = TopicRestore { dir, sources };
-        let ids = node.service().begin_restore(restore.logs(), false).await?;
+        let ids = node.logs().begin_restore(restore.logs(), false).await?;
         for (source, id) in restore.sources.iter_mut().zip(ids) {
             source.restored.entry.id = id;
         }
@@ -55,7 +55,7 @@ impl TopicRestore {
     /// The directory can't be read, or the request has failed.
     pub async fn append(
         &self,
-        node: &ClusterLogSet,
+        node: &Node,
         partition: usize,
         start: Offset,
     ) -> Result<Option<Offset>, ServiceError> {
@@ -64,7 +64,7 @@ impl TopicRestore {
             return Ok(None);
         };
         let entry = &source.restored.entry;
-        node.service().append_chunk(RestoreChunk::of(&entry.name, entry.id, head, frames)).await?;
+        node.logs().append_chunk(RestoreChunk::of(&entry.name, entry.id, head, frames)).await?;
         Ok(Some(head.end))
     }
 
@@ -72,7 +72,7 @@ impl TopicRestore {
     ///
     /// # Errors
     /// The request has failed.
-    pub async fn publish(&self, node: &ClusterLogSet) -> Result<(), ServiceError> {
-        node.service().backend.restore(RestoreStep::Publish(self.logs())).await
+    pub async fn publish(&self, node: &Node) -> Result<(), ServiceError> {
+        node.logs().backend.restore(RestoreStep::Publish(self.logs())).await
     }
 }

@@ -3,17 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::cluster_log::ClusterLog;
 use super::frontend::Frontend;
-use crate::cluster::health::rejection;
+use crate::cluster::health::{rejection, status};
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
-use crate::cluster::requests::bucket;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
+use crate::cluster::requests::{bucket, change_router};
 use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
@@ -21,8 +22,9 @@ use crate::log::{
     TransactionChange,
 };
 use crate::service::{
-    Backend, BrokerInfo, BrokerWatch, BucketAction, BucketStatus, KafkaAddresses, Limits,
-    LogHandle, LogRef, LogTable, Reply, Retention, ServiceError, TransactionCoordinator,
+    Backend, BrokerInfo, BrokerWatch, BucketAction, BucketStatus, ClusterChange, ClusterInfo,
+    KafkaAddresses, Limits, LogCopy, LogRef, LogTable, Reply, Retention, ServiceError,
+    TransactionCoordinator,
 };
 use crate::wire::extended::ServerHealth;
 use crate::wire::peers;
@@ -105,10 +107,34 @@ impl Backend for Frontend {
         })
     }
 
-    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
-        Box::pin(
-            async move { Ok(LogHandle::of_copy(id, Arc::new(ClusterLog::new(self, name, id)?))) },
-        )
+    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, Arc<dyn LogCopy>> {
+        Box::pin(async move { Ok(Arc::new(ClusterLog::new(self, name, id)?) as _) })
+    }
+
+    fn unready(&self) -> Option<ServiceError> {
+        self.health.borrow().unready.clone()
+    }
+
+    fn wait_for_readiness(&self, is_ready: bool) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut health = self.health.subscribe();
+            // This fails only if the sender is dropped, which `self` keeps.
+            let _ = health.wait_for(|health| health.unready.is_none() == is_ready).await;
+        })
+    }
+
+    fn cluster(&self) -> Option<ClusterInfo> {
+        Some(status::describe(&self.state))
+    }
+
+    fn change_cluster(&self, change: ClusterChange) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            let rejection = self.health.borrow().rejection.clone();
+            if let Some(rejection) = rejection.filter(rejection::is_final) {
+                return Err(rejection.to_string());
+            }
+            change_router::route(&self.state, &self.member, change.into()).await
+        })
     }
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {

@@ -116,7 +116,7 @@ impl Frontend {
         start_retention(Arc::clone(&self.table) as _, retention, &self.threads)
     }
 
-    pub(super) fn pack(&self, packing: Packing) -> io::Result<()> {
+    pub(in crate::cluster) fn pack(&self, packing: Packing) -> io::Result<()> {
         let _ = self.packing.set(packing);
         self.member.consensus.replica().set_compression(packing.compress);
         let hold_bytes = self.state.limits.hold_bytes;

@@ -1,6 +1,6 @@
 //! The logs of a cluster, as this node offers them to its clients.
 //!
-//! - `cluster_log_set`, `backend`: the public type for all logs, and the replicated backend of the service behind it
+//! - `backend`: the replicated backend of the service `Logs`
 //! - `cluster_log`: one log
 //! - `frontend`, `log_table`: what all logs share, and this node's copies of them
 //! - `repair`: repairs the damaged segments of those copies
@@ -8,7 +8,6 @@
 
 mod backend;
 pub(super) mod cluster_log;
-pub(super) mod cluster_log_set;
 pub(super) mod frontend;
 mod log_table;
 pub(super) mod repair;

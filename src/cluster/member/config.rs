@@ -36,9 +36,7 @@ pub struct NodeConfig {
     pub timing: Timing,
     /// Receives the reason why the node still waits for its cluster.
     pub progress: ProgressNote,
-    /// The disk watermarks, until [`ClusterLog::watch_disk`] replaces them.
-    ///
-    /// [`ClusterLog::watch_disk`]: crate::cluster::ClusterLog::watch_disk
+    /// The disk watermarks, until `Node::watch_disk` replaces them.
     pub watermarks: Option<Watermarks>,
     /// Mutual TLS between nodes. Without it, anyone who reaches the peer port has full access.
     pub tls: Option<PeerTls>,

@@ -13,8 +13,6 @@ use crate::wire::peers::{NodeInfo, Repair};
 #[derive(Debug)]
 pub(crate) struct Damage {
     scrub: Arc<ScrubState>,
-    /// A node that a program embeds runs no scrub and no repair, so its findings last until it stops.
-    is_embedded: bool,
     /// The damage that has stopped the applier, such as a lost WAL, and whether a restart leads to its repair.
     fatal: OnceLock<(String, Repair)>,
     /// A peer that has records which this node has just failed to serve, since the peer's copy doesn't fit its own.
@@ -24,7 +22,6 @@ pub(crate) struct Damage {
 impl Damage {
     pub(crate) fn new(dir: &Path, scrub: Option<Arc<ScrubState>>) -> Damage {
         Damage {
-            is_embedded: scrub.is_none(),
             scrub: scrub.unwrap_or_else(|| Arc::new(ScrubState::unsaved(dir))),
             fatal: OnceLock::new(),
             better_peer: Mutex::default(),
@@ -53,7 +50,6 @@ impl Damage {
         let damage = self.first().unwrap_or_default();
         let (repair, repair_obstacle) = match self.fatal.get() {
             Some((_, repair)) => (*repair, String::new()),
-            None if self.is_embedded => (Repair::Unspecified, String::new()),
             None => self.scrub.repairs.outlook(&self.scrub.findings()),
         };
         NodeInfo { damage, repair: repair.into(), repair_obstacle, ..info }

@@ -8,11 +8,6 @@ use crate::log::single::reading::missing_files::MissingFiles;
 use crate::log::single::reading::segment_size::SegmentSize;
 
 impl Log {
-    /// All records, committed or not. A standalone server has no consensus layer that would commit them.
-    pub(crate) fn appended(&self) -> CommittedLog {
-        CommittedLog::new(Arc::clone(&self.view), Arc::clone(&self.tailing_readers))
-    }
-
     /// What each segment counts towards a size limit.
     pub(crate) fn segment_sizes(&self) -> Vec<SegmentSize> {
         SegmentSize::of_all(&self.view)

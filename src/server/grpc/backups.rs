@@ -174,7 +174,7 @@ pub(super) async fn frames(
     let read = || async {
         let range = Offset(message.offset)..Offset(message.end_offset);
         let form = FrameForm::accepted(message.accepts_batches, keeps_fast_codecs);
-        let frames = log.frames_as(range, form).await?;
+        let frames = log.frames(range, form).await?;
         let table = if message.with_producers { log.saved_producers().await? } else { Vec::new() };
         Ok((frames, table))
     };

@@ -33,7 +33,7 @@ impl Cluster for ClusterService {
             with_code(Code::FailedPrecondition, "no_cluster", message, hint)
         };
         let log = self.logs.default_log().map_err(|starting| status(&starting))?;
-        let cluster = log.cluster().ok_or_else(not_replicated)?;
+        let cluster = log.backend.cluster().ok_or_else(not_replicated)?;
         Ok(Response::new(cluster.into()))
     }
 
@@ -51,7 +51,7 @@ impl Cluster for ClusterService {
         if let Some(refusal) = log.info().refusal.filter(|error| error.code() == TAKES_NO_PART) {
             return Err(status(&refusal));
         }
-        let changed = log.change_cluster(change).await;
+        let changed = log.backend.change_cluster(change).await;
         // Error `change_refused`: The membership change or leadership transfer was rejected. The message says why.
         changed.map_err(|reason| {
             let hint = "`GetCluster` shows the nodes and their problems";

@@ -94,20 +94,24 @@ struct StatusWatch {
 }
 
 impl StatusWatch {
+    async fn wait_for_readiness(&self, is_ready: bool) {
+        self.logs.opened().await.backend.wait_for_readiness(is_ready).await;
+    }
+
     /// Waits for the next change of the status. `None` once the client knows that the server stops.
     async fn next(&mut self) -> Option<ServingStatus> {
         let next = match self.last_sent {
             ServingStatus::Serving => {
                 tokio::select! {
                     () = self.shutdown.requested() => {}
-                    _ = async { self.logs.opened().await.refused().await } => {}
+                    () = self.wait_for_readiness(false) => {}
                 }
                 ServingStatus::NotServing
             }
             ServingStatus::NotServing if !self.shutdown.is_requested() => {
                 tokio::select! {
                     () = self.shutdown.requested() => return None,
-                    () = async { self.logs.opened().await.ready().await } => ServingStatus::Serving,
+                    () = self.wait_for_readiness(true) => ServingStatus::Serving,
                 }
             }
             // The service is unknown, and stays so.

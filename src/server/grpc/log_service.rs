@@ -214,7 +214,8 @@ impl extended::log_server::Log for LogService {
     ) -> Result<Response<extended::GetLogResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let allowed = request.metadata().get(ALLOW_UNCONFIRMED);
-        let is_unconfirmed = allowed.is_some_and(|value| value == "true") && log.is_replicated();
+        let is_unconfirmed =
+            allowed.is_some_and(|value| value == "true") && self.logs.is_replicated();
         let times = request.into_inner().timestamps_us;
         // Error `too_many_times`: A `GetLog` request asks for the offsets of too many timestamps.
         if times.len() > MAX_TIMES {

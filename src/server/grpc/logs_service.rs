@@ -278,7 +278,7 @@ impl extended::logs_server::Logs for LogService {
         &self,
         request: Request<extended::RestoreChunk>,
     ) -> Responded<extended::RestoreResponse> {
-        restore::append(self.set(), &self.admission, request).await.map(Response::new)
+        restore::append(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn publish_restore(

@@ -41,12 +41,12 @@ pub(super) async fn check(
 
 /// A server without named logs has no `set`. Only a caller with the permissions learns that.
 pub(super) async fn append(
-    set: Result<&Logs, Status>,
+    set: &Logs,
     admission: &Admission,
     request: Request<v1::RestoreChunk>,
 ) -> Result<v1::RestoreResponse, Status> {
     require(admission, &target::caller(&request), &request.get_ref().log)?;
-    set?.append_chunk(request.into_inner()).await.map_err(|error| status(&error))?;
+    set.append_chunk(request.into_inner()).await.map_err(|error| status(&error))?;
     Ok(v1::RestoreResponse {})
 }
 

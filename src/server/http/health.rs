@@ -79,7 +79,7 @@ mod tests {
     use crate::server::addresses::Addresses;
     use crate::server::http::{Client, Parts, router};
     use crate::server::{ServerConfig, Shutdown, shutdown};
-    use crate::service::{LocalLog, LocalLogConfig, LogRegistry};
+    use crate::service::{LocalLogSet, LogRegistry};
 
     use super::*;
 
@@ -87,9 +87,8 @@ mod tests {
         let config = ServerConfig::for_records_of(1000);
         let dir = tempfile::tempdir().expect("a directory");
         let log = Log::open(dir.path(), LogConfig::default()).expect("a log");
-        let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
-        let logs = Arc::new(LogRegistry::default());
-        logs.open_log(Arc::new(log));
+        let set = LocalLogSet::start(log, <_>::default(), None).expect("storage threads");
+        let logs = LogRegistry::of(set.log());
         let parts = Parts {
             logs,
             config: &config,

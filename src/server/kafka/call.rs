@@ -127,7 +127,7 @@ impl Call<'_> {
             let log = catalog.get(&name).map_err(LogError::from);
             id = Some(log.map_err(ServiceError::from)?.id);
         }
-        Ok(self.set.handle(&name, id).await?)
+        Ok(self.set.get(&name, id).await?)
     }
 
     /// Looks up the logs of all partitions that a consumer names, in the order of the request. After a crash, the first

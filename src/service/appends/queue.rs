@@ -15,7 +15,7 @@ use crate::service::appends::append_span::AppendSpan;
 use crate::service::types::record::BatchSize;
 use crate::service::{AppendAnswer, PendingAppend, ServiceError};
 
-/// The limits of the appends that wait for the storage thread of a [`LocalLog`](crate::service::LocalLog).
+/// The limits of the appends that wait for a server's storage threads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocalLogConfig {
     /// Bytes of batches that may wait. Default 8 MiB, at most 4 GiB. A larger batch waits until it is alone.

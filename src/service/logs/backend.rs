@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use super::backlog::Backlogs;
 use super::broker_state::BrokerWatch;
 use super::bucket::served::{BucketAction, ServedBucket};
-use super::handle::LogHandle;
+use super::log_copy::{LogCopy, Reply};
 use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::handles::open_logs::LogFiles;
@@ -20,14 +20,13 @@ use crate::log::{
 };
 use crate::service::vitals::Wait;
 use crate::service::{
-    BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
+    BrokerInfo, ClusterChange, ClusterInfo, Meter, RetainedLog, Retention, ServiceError,
+    TransactionCoordinator,
 };
 use crate::text::bucket_status::BucketStatus;
 use crate::wire::extended::ServerHealth;
 use crate::wire::peers::ProducersResponse;
 use crate::wire::v1::RestoreDisk;
-
-pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
 
 /// A log by name and id, so that a request never reaches one that was created again.
 pub(crate) type LogRef = (LogName, LogId);
@@ -68,7 +67,7 @@ pub(crate) trait Backend: Send + Sync {
     fn read_barrier(&self) -> Reply<'_, Arc<Catalog>>;
 
     /// A log of the catalog, which submits batches and trims in this backend's way.
-    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle>;
+    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, Arc<dyn LogCopy>>;
 
     /// Applies a change durably, and returns the cursors that it has set. None may point beyond the end of its log.
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>>;
@@ -157,6 +156,24 @@ pub(crate) trait Backend: Send + Sync {
     /// What the nodes of the cluster have last reported about their health. Never waits.
     fn health_of_nodes(&self) -> Vec<ServerHealth> {
         Vec::new()
+    }
+
+    /// Why clients should fail over. That is so while the default log rejects appends. A named log's trouble is no
+    /// reason, since the others still work. A node may have other reasons, and ignore a transient rejection that
+    /// requests wait out. Never waits.
+    fn unready(&self) -> Option<ServiceError>;
+
+    /// Waits until the server is ready, or else until it isn't.
+    fn wait_for_readiness(&self, is_ready: bool) -> BoxFuture<'_, ()>;
+
+    /// The cluster, as this node knows it; `None` if the server is standalone. Never waits.
+    fn cluster(&self) -> Option<ClusterInfo> {
+        None
+    }
+
+    /// Changes the membership or the leader, and returns once that is done. The error says why it can't be done.
+    fn change_cluster(&self, _change: ClusterChange) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Err("the log isn't replicated: only this server has it".to_owned()) })
     }
 
     /// The id and the nodes of the cluster.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::bucket::evicted::{Attempt, Evicted, unavailable};
-use super::local_copy::LocalCopy;
+use super::log_copy::LogCopy;
 use super::read_permits::wait_for_download;
 use crate::bucket::{Access, Arrival};
 use crate::log::{CommittedLog, LogError, Offset};
@@ -21,7 +21,7 @@ const MAX_WAIT: Duration = Duration::from_secs(25);
 
 /// Replaces the result of a read from the disk, if it has missed an evicted offset, by that of `work` on its pack.
 pub(super) async fn unless_evicted<T: Send + 'static>(
-    log: &impl LocalCopy,
+    log: &dyn LogCopy,
     local: Result<T, ServiceError>,
     (offset, access): (Offset, Access),
     work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Clone + Send + 'static,
@@ -49,7 +49,7 @@ pub(super) async fn unless_evicted<T: Send + 'static>(
 
 /// [`unless_evicted`] for a chunk. A reader that skips damage also gets past a pack that can't be read at all.
 pub(super) async fn chunk_unless_evicted(
-    log: &impl LocalCopy,
+    log: &dyn LogCopy,
     local: Result<Chunk, ServiceError>,
     from: Offset,
     limits: ScanLimits,
@@ -78,7 +78,7 @@ async fn wait(arrival: Arrival, deadline: Instant) -> Result<(), LogError> {
 
 /// Runs `work` on the pack that has an offset, and never waits for the bucket. `None` if the offset isn't evicted.
 pub(super) async fn attempt<T: Send + 'static>(
-    log: &impl LocalCopy,
+    log: &dyn LogCopy,
     (offset, access): (Offset, Access),
     work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
 ) -> Result<Option<Attempt<T>>, ServiceError> {
@@ -121,7 +121,7 @@ pub(super) async fn attempt<T: Send + 'static>(
 
 /// The first evicted offset of a time, if there is one. `local` is what the search on the disk has found.
 pub(super) async fn offset_at_time(
-    log: &impl LocalCopy,
+    log: &dyn LogCopy,
     timestamp_us: u64,
     local: Offset,
 ) -> Result<Option<Offset>, ServiceError> {

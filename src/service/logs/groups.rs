@@ -80,7 +80,7 @@ impl Logs {
         let (mut plan, logs) =
             ResetPlan::begin(&catalog, name, topic, options).map_err(LogError::from)?;
         for entry in logs {
-            let log = self.handle(&entry.name, Some(entry.id)).await?;
+            let log = self.get(&entry.name, Some(entry.id)).await?;
             let info = log.info();
             // A group that moves to the end must still get the records of transactions that commit later.
             let end = if options.to == ResetTo::End { info.next } else { log.append_offset() };

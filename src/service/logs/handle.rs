@@ -1,56 +1,76 @@
-//! `LogHandle`: any [`CommitLog`] as one type, so that handlers are compiled once for all logs.
+//! `LogHandle`: one log, as the handlers of all protocols use it. Its reads are the same on every kind of server.
+//!
+//! Reads run on blocking threads. Most records are in the page cache, and reading one takes less time than the handoff
+//! to another thread. But a read that waits for the disk blocks its thread, and on a runtime with few workers a few such
+//! reads would stall all other requests. `block_in_place` is no way out: it moves the worker's whole queue at each
+//! call, and panics on a single-threaded runtime.
 
 use std::fmt;
-use std::ops::{Deref, Range};
+use std::ops::Range;
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
-use tokio::sync::oneshot;
-
+use super::backend::Backend;
 use super::bucket::evicted::Attempt;
 use super::cold_reads;
-use super::reads::LocalCopy;
+use super::log_copy::{LogCopy, Reply};
 use crate::bucket::Access;
-use crate::log::{FrameForm, Frames, LogError, LogId, MissingFiles, PackStatus, Scan, TimeRules};
+use crate::log::{
+    CommittedLog, FrameForm, Frames, Log, LogError, LogId, LogName, MissingFiles, Offset,
+    PackStatus, Scan, TimeRules,
+};
+use crate::service::types::chunk;
 use crate::service::{
-    Append, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
-    Offset, PendingAppend, Producer, Receipt, Record, ScanLimits, ServiceError,
+    Append, Chunk, LogDetails, LogInfo, Meter, PendingAppend, Receipt, Record, ScanLimits,
+    ServiceError,
 };
 
-/// A log of any kind. Cheap to clone.
+/// A log of a standalone server or of a node. Cheap to clone.
+///
+/// A handle stays bound to its id: once the log is deleted, its calls fail with `no_such_log`. In a cluster, reads are
+/// linearizable: they return only records that a quorum has committed, and see all that was acknowledged before.
 #[derive(Clone)]
-pub(crate) struct LogHandle {
-    pub(crate) id: LogId,
-    log: Arc<dyn AnyLog>,
-    /// This server's copy of the log, unless the log is known only as a [`CommitLog`].
-    copy: Option<Arc<dyn AnyCopy>>,
-    /// Looks up the rules of the log's topic. A stream keeps its handle while they change.
-    time_rules: Option<Arc<dyn Fn() -> TimeRules + Send + Sync>>,
+pub struct LogHandle {
+    /// The id of the log.
+    pub id: LogId,
+    name: LogName,
+    pub(crate) copy: Arc<dyn LogCopy>,
+    pub(crate) backend: Arc<dyn Backend>,
 }
 
 impl LogHandle {
-    pub(crate) fn new(id: LogId, log: Arc<impl CommitLog>) -> LogHandle {
-        LogHandle { id, log, copy: None, time_rules: None }
-    }
-
-    /// A handle of a log whose files this server has.
-    pub(crate) fn of_copy(id: LogId, log: Arc<impl CommitLog + LocalCopy>) -> LogHandle {
-        LogHandle { copy: Some(Arc::clone(&log) as _), ..LogHandle::new(id, log) }
-    }
-
-    pub(super) fn with_time_rules(
-        self,
-        look_up: impl Fn() -> TimeRules + Send + Sync + 'static,
+    pub(crate) fn new(
+        name: &LogName,
+        id: LogId,
+        copy: Arc<dyn LogCopy>,
+        backend: Arc<dyn Backend>,
     ) -> LogHandle {
-        LogHandle { time_rules: Some(Arc::new(look_up)), ..self }
+        LogHandle { id, name: name.clone(), copy, backend }
     }
 
-    /// The rules of the log's topic, as this server knows them now. Never waits.
-    pub(crate) fn time_rules(&self) -> TimeRules {
-        self.time_rules.as_ref().map(|look_up| look_up()).unwrap_or_default()
+    /// The extent of the log now, and whether it accepts appends. Never waits, so the offsets of a replicated log may
+    /// be stale; see [`LogHandle::latest_info`].
+    #[must_use]
+    pub fn info(&self) -> LogInfo {
+        self.copy.info()
     }
 
-    /// [`CommitLog::info`], and the append offset. That is beyond `next` only if a transaction holds back records, and
+    /// Like [`LogHandle::info`], but it covers everything that was acknowledged before the call.
+    ///
+    /// # Errors
+    /// There is no leader, or this node doesn't catch up in time.
+    pub async fn latest_info(&self) -> Result<LogInfo, ServiceError> {
+        self.read_barrier(None).await?;
+        Ok(self.info())
+    }
+
+    /// The end of the log, which is the offset that the next append gets. It is beyond [`LogInfo::next`] while an open
+    /// transaction holds up readers. Never waits.
+    #[must_use]
+    pub fn append_offset(&self) -> Offset {
+        self.copy.append_offset()
+    }
+
+    /// [`LogHandle::info`], and the append offset. That is beyond `next` only if a transaction holds back records, and
     /// never because of a concurrent append.
     pub(crate) fn info_and_end(&self) -> (LogInfo, Offset) {
         let end = self.append_offset();
@@ -59,109 +79,44 @@ impl LogHandle {
         (info, end)
     }
 
-    /// The offsets from the log's start to its stable offset. This costs less than all of [`CommitLog::info`].
+    /// The offsets from the log's start to its stable offset. This costs less than all of [`LogHandle::info`].
     pub(crate) fn readable(&self) -> Range<Offset> {
-        if let Some(copy) = &self.copy {
-            return copy.readable();
-        }
-        let info = self.info();
-        info.lowest..info.next
-    }
-
-    /// The meter for reads that bypass [`CommitLog::scan`].
-    pub(crate) fn meter(&self) -> Meter {
-        self.copy.as_ref().map(|copy| copy.meter().clone()).unwrap_or_default()
-    }
-
-    /// Calls `work` with a scan of this server's copy, which blocks the thread. Returns `None` if that fails. The caller
-    /// then has to use [`CommitLog::scan`], which in a cluster confirms the bounds of the log and gets damaged records
-    /// from a peer.
-    pub(crate) fn blocking_scan<T>(
-        &self,
-        from: Offset,
-        mut work: impl FnMut(Scan) -> Result<T, LogError>,
-    ) -> Option<T> {
-        let mut result = None;
-        let mut work = |scan| work(scan).map(|output| result = Some(output));
-        self.copy.as_ref()?.blocking_scan(from, &mut work).ok()?;
-        result
-    }
-
-    /// Calls `work` with a scan of evicted records, and never waits for the bucket. Returns `None` if the record at
-    /// `from` isn't evicted.
-    pub(crate) async fn with_cold_scan<T: Send + 'static>(
-        &self,
-        from: Offset,
-        work: impl FnOnce(Scan) -> Result<T, LogError> + Send + 'static,
-    ) -> Result<Option<Attempt<T>>, ServiceError> {
-        let Some(copy) = &self.copy else { return Ok(None) };
-        let (sender, mut result) = oneshot::channel();
-        let work = move |scan| work(scan).map(|output| drop(sender.send(output)));
-        Ok(match copy.with_cold_scan(from, Box::new(work)).await? {
-            Some(Attempt::Done(())) => result.try_recv().ok().map(Attempt::Done),
-            Some(Attempt::Waiting(arrival)) => Some(Attempt::Waiting(arrival)),
-            None => None,
-        })
+        self.copy.readable()
     }
 
     /// The first offset that can be read from this server's disk. Never waits.
     pub(crate) fn first_readable(&self) -> Offset {
-        self.copy.as_ref().and_then(|copy| copy.first_local()).unwrap_or_else(|| self.info().lowest)
-    }
-
-    /// See [`LocalCopy::frames_as`]. A log without a copy has only expanded frames.
-    pub(crate) fn frames_as(
-        &self,
-        range: Range<Offset>,
-        form: FrameForm,
-    ) -> BoxFuture<'_, Result<Frames, ServiceError>> {
-        match &self.copy {
-            Some(copy) => copy.frames_as(range, form),
-            None => self.log.frames(range),
+        match self.copy.evicted() {
+            Ok(Some(evicted)) => evicted.offsets.end,
+            _ => self.info().lowest,
         }
     }
 
-    /// How far this server's copy is compacted.
-    pub(super) async fn pack_status(&self) -> Result<PackStatus, ServiceError> {
-        match &self.copy {
-            Some(copy) => copy.pack_status().await,
-            None => Ok(PackStatus::default()),
-        }
-    }
-
-    /// See [`LocalCopy::missing_files`].
-    pub(crate) async fn missing_files(&self) -> Result<MissingFiles, ServiceError> {
-        match &self.copy {
-            Some(copy) => copy.missing_files().await,
-            None => Ok(MissingFiles::default()),
-        }
-    }
-
-    /// Whether this server's disk has the record at `offset`, and it is intact.
-    pub(super) async fn is_intact_at(&self, offset: Offset) -> Result<bool, ServiceError> {
-        match &self.copy {
-            Some(copy) if offset >= self.first_readable() => {
-                Ok(!copy.is_damaged_at(offset).await?)
-            }
-            _ => Ok(false),
-        }
-    }
-
-    /// See [`LocalCopy::first_lost`].
+    /// The first of the offsets that a standalone log has lost before its oldest segment.
     pub(crate) fn first_lost(&self) -> Option<Offset> {
-        self.copy.as_ref()?.first_lost()
+        self.copy.first_lost()
     }
 
-    /// See [`LocalCopy::submit_append`]. A log without a copy is the default one, which has the server's limit.
-    pub(crate) fn submit_append(
-        &self,
-        append: Append,
-    ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
-        match (&self.copy, append.producer) {
-            (Some(copy), _) => copy.submit_append(append),
-            (None, Some((claim, _))) => self.log.submit_as(append.into_batch(), Producer { claim }),
-            (None, None) => self.log.submit(append.into_batch()),
+    /// The rules of the log's topic, as this server knows them now. A stream keeps its handle while they change.
+    pub(crate) fn time_rules(&self) -> TimeRules {
+        // The default log belongs to no topic.
+        if self.name.is_default() {
+            return TimeRules::default();
         }
+        let catalog = self.backend.cached_catalog();
+        catalog.map(|catalog| catalog.time_rules(&self.name)).unwrap_or_default()
+    }
+
+    /// The meter for reads that bypass [`LogHandle::scan`].
+    pub(crate) fn meter(&self) -> Meter {
+        self.copy.meter().clone()
+    }
+
+    /// Submits an append, and returns once it is accepted. The [`PendingAppend`] resolves to the outcome.
+    ///
+    /// Appends are stored in the order in which they were accepted. After an error here, nothing will be stored.
+    pub(crate) fn submit_append(&self, append: Append) -> Reply<'_, PendingAppend> {
+        self.copy.submit_append(append)
     }
 
     /// Looks for an earlier attempt that has stored these records, and never appends them.
@@ -169,7 +124,7 @@ impl LogHandle {
         &self,
         append: Append,
     ) -> Result<Option<Receipt>, ServiceError> {
-        if append.producer.is_none() || self.copy.is_none() {
+        if append.producer.is_none() {
             return Ok(None);
         }
         let pending = self.submit_append(append.into_duplicate_probe()).await?;
@@ -185,13 +140,203 @@ impl LogHandle {
             result => result.map(Some),
         }
     }
-}
 
-impl Deref for LogHandle {
-    type Target = dyn AnyLog;
+    /// Removes the segments that lie wholly below `offset`, and returns the new lowest offset. The next offset
+    /// empties the log. Holding cursors keep their records, and so do open transactions.
+    ///
+    /// # Errors
+    /// [`ServiceError::OutOfRange`] if `offset` is past the end; otherwise the error of the log.
+    pub async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
+        self.copy.truncate_before(offset).await
+    }
 
-    fn deref(&self) -> &Self::Target {
-        &*self.log
+    /// Waits until [`LogInfo::next`] is beyond `offset`: the log has that offset, and no open transaction holds it up.
+    ///
+    /// # Errors
+    /// [`ServiceError::Closed`] if the log is closed first. In a cluster, why this node gets no more records: another
+    /// one may have them.
+    pub fn wait_for(&self, offset: Offset) -> Reply<'_, ()> {
+        self.copy.wait_for(offset)
+    }
+
+    /// Reads the record at `offset`.
+    ///
+    /// # Errors
+    /// [`ServiceError::OutOfRange`] if there is no such record, [`ServiceError::Corrupt`] if its bytes are not those
+    /// that were written, and `aborted` if its transaction was aborted.
+    pub fn read(&self, offset: Offset) -> Reply<'_, Record> {
+        // The futures of reads are boxed, so that they don't enlarge that of every handler and stream.
+        Box::pin(async move {
+            let started = self.copy.meter().start();
+            self.read_barrier(Some(offset)).await?;
+            let record = move |log: &CommittedLog| log.read(offset).map(Record::from);
+            let mut read = self.copy.with_records(record).await;
+
+            let end = Some(Offset(offset.0.saturating_add(1)));
+            let limits = ScanLimits { end, max_records: 1, max_bytes: 0, skips_corrupt: false };
+            if let Err(error) = &read
+                && let Some(mut chunk) = self.copy.peer_copy(offset, limits, error).await
+            {
+                read = chunk.records.pop().ok_or_else(|| self.explain_gap(offset).into());
+            }
+
+            let at = (offset, Access::Random);
+            let read = cold_reads::unless_evicted(&*self.copy, read, at, record).await;
+            self.copy.meter().read(started, &read);
+            read
+        })
+    }
+
+    /// Why a peer's copy has no record at `offset`.
+    fn explain_gap(&self, offset: Offset) -> LogError {
+        let catalog = self.backend.cached_catalog().unwrap_or_default();
+        match catalog.get(&self.name) {
+            Ok(log) if !log.settings.compact && log.numbers.n_aborts() > 0 => {
+                LogError::Aborted { offset }
+            }
+            _ => LogError::Compacted { offset },
+        }
+    }
+
+    /// Reads the records from `from` on, as many as the limits allow; none if `from` is the next offset. Aborted
+    /// records are skipped, and count against the limits, so a chunk may be empty although more records follow.
+    ///
+    /// # Errors
+    /// [`ServiceError::OutOfRange`]; and [`ServiceError::Corrupt`] if the first record is damaged, unless the limits
+    /// say to skip damaged records.
+    pub fn scan(&self, from: Offset, limits: ScanLimits) -> Reply<'_, Chunk> {
+        Box::pin(async move {
+            let started = self.copy.meter().start();
+            self.read_barrier(Some(from)).await?;
+            let scan =
+                |limits| self.copy.with_records(move |log| chunk::read(log.scan(from)?, &limits));
+
+            // With peers, a chunk ends before a damaged record, and the next one begins with a copy of it.
+            let has_peers = self.backend.is_replicated();
+            let skips_corrupt = limits.skips_corrupt && !has_peers;
+            let mut chunk = scan(ScanLimits { skips_corrupt, ..limits }).await;
+            if let Err(error) = &chunk {
+                if let Some(copy) = self.copy.peer_copy(from, limits, error).await {
+                    chunk = Ok(copy);
+                } else if limits.skips_corrupt && has_peers {
+                    chunk = scan(limits).await;
+                }
+            }
+
+            let chunk = cold_reads::chunk_unless_evicted(&*self.copy, chunk, from, limits).await;
+            self.copy.meter().scanned(started, &chunk);
+            chunk
+        })
+    }
+
+    /// Calls `work` with a scan of this server's copy, which blocks the thread. Returns `None` if that fails. The caller
+    /// then has to use [`LogHandle::scan`], which in a cluster confirms the bounds of the log and gets damaged records
+    /// from a peer.
+    pub(crate) fn blocking_scan<T>(
+        &self,
+        from: Offset,
+        mut work: impl FnMut(Scan) -> Result<T, LogError>,
+    ) -> Option<T> {
+        let mut result = None;
+        let mut scan = |log: &Log| {
+            result = Some(work(log.committed().scan(from)?)?);
+            Ok(())
+        };
+        self.copy.blocking_with_log(&mut scan).ok()?;
+        result
+    }
+
+    /// Calls `work` with a scan of evicted records, and never waits for the bucket. Returns `None` if the record at
+    /// `from` isn't evicted.
+    pub(crate) fn with_cold_scan<T: Send + 'static>(
+        &self,
+        from: Offset,
+        work: impl FnOnce(Scan) -> Result<T, LogError> + Send + 'static,
+    ) -> Reply<'_, Option<Attempt<T>>> {
+        let of_pack = move |pack: &CommittedLog| work(pack.scan(from)?);
+        Box::pin(cold_reads::attempt(&*self.copy, (from, Access::Sequential), of_pack))
+    }
+
+    /// Reads the first records of a range as they are stored: at least one, unless the range is empty.
+    ///
+    /// # Errors
+    /// [`ServiceError::OutOfRange`], and [`ServiceError::Corrupt`] if the first record is damaged.
+    pub(crate) fn frames(&self, range: Range<Offset>, form: FrameForm) -> Reply<'_, Frames> {
+        Box::pin(async move {
+            self.read_barrier(Some(range.start)).await?;
+            let wanted = range.clone();
+            let local = self.copy.with_records(move |log| log.readable_frames(wanted, form)).await;
+            let from = (range.start, Access::Sequential);
+            let of_pack = move |pack: &CommittedLog| pack.frames(range.clone());
+            cold_reads::unless_evicted(&*self.copy, local, from, of_pack).await
+        })
+    }
+
+    /// Finds the first offset whose timestamp is at or after `timestamp_us` (Unix microseconds); the next offset if
+    /// there is none.
+    ///
+    /// # Errors
+    /// A failed read.
+    pub fn offset_at_time(&self, timestamp_us: u64) -> Reply<'_, Offset> {
+        Box::pin(async move {
+            self.read_barrier(None).await?;
+            let local = self.copy.with_records(move |log| log.offset_at_time(timestamp_us)).await?;
+            let evicted = cold_reads::offset_at_time(&*self.copy, timestamp_us, local).await?;
+            Ok(evicted.unwrap_or(local))
+        })
+    }
+
+    /// Facts about the log that have to be read from its files.
+    ///
+    /// # Errors
+    /// A failed read.
+    pub async fn details(&self) -> Result<LogDetails, ServiceError> {
+        let mut details = self.copy.details().await?;
+        // The time of the oldest record isn't known if that record is evicted.
+        if let Ok(Some(evicted)) = self.copy.evicted() {
+            details.ends.first_timestamp_us = None;
+            details.ends.last_timestamp_us.get_or_insert(evicted.last_timestamp_us);
+        }
+        Ok(details)
+    }
+
+    /// Reads the saved table by which the log recognizes retries, for a backup. It is empty if there is none.
+    pub(crate) async fn saved_producers(&self) -> Result<Vec<u8>, ServiceError> {
+        self.copy.query(Log::saved_producers).await
+    }
+
+    /// Reads the outcomes of the log's transactions, for a backup. They are empty if it has never been in one.
+    pub(crate) async fn outcomes(&self) -> Result<Vec<u8>, ServiceError> {
+        self.read_barrier(None).await?;
+        self.copy.outcomes().await
+    }
+
+    /// How far this server's copy is compacted.
+    pub(super) async fn pack_status(&self) -> Result<PackStatus, ServiceError> {
+        self.copy.with_records(|log| Ok(log.pack_status())).await
+    }
+
+    /// The files that a standalone log has lost. A node names none, since its peers have the records.
+    pub(crate) async fn missing_files(&self) -> Result<MissingFiles, ServiceError> {
+        if self.backend.is_replicated() {
+            return Ok(MissingFiles::default());
+        }
+        self.copy.query(|log| Ok(log.missing_files())).await
+    }
+
+    /// Whether this server's disk has the record at `offset`, and it is intact.
+    pub(super) async fn is_intact_at(&self, offset: Offset) -> Result<bool, ServiceError> {
+        if offset < self.first_readable() {
+            return Ok(false);
+        }
+        Ok(!self.copy.with_records(move |log| log.is_damaged_at(offset)).await?)
+    }
+
+    async fn read_barrier(&self, offset: Option<Offset>) -> Result<(), ServiceError> {
+        match self.copy.read_barrier(offset) {
+            Some(wait) => wait.await,
+            None => Ok(()),
+        }
     }
 }
 
@@ -199,153 +344,4 @@ impl fmt::Debug for LogHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("LogHandle")
     }
-}
-
-type ScanWork = Box<dyn FnOnce(Scan) -> Result<(), LogError> + Send>;
-
-/// [`LocalCopy`] as a trait object, for what handlers need beyond [`CommitLog`].
-trait AnyCopy: Send + Sync {
-    fn submit_append(&self, append: Append) -> BoxFuture<'_, Result<PendingAppend, ServiceError>>;
-
-    fn meter(&self) -> &Meter;
-
-    fn readable(&self) -> Range<Offset>;
-
-    fn frames_as(
-        &self,
-        range: Range<Offset>,
-        form: FrameForm,
-    ) -> BoxFuture<'_, Result<Frames, ServiceError>>;
-
-    fn blocking_scan(
-        &self,
-        from: Offset,
-        work: &mut dyn FnMut(Scan) -> Result<(), LogError>,
-    ) -> Result<(), ServiceError>;
-
-    /// `None` if the log has no evicted records.
-    fn first_local(&self) -> Option<Offset>;
-
-    fn first_lost(&self) -> Option<Offset>;
-
-    fn is_damaged_at(&self, offset: Offset) -> BoxFuture<'_, Result<bool, ServiceError>>;
-
-    fn missing_files(&self) -> BoxFuture<'_, Result<MissingFiles, ServiceError>>;
-
-    fn pack_status(&self) -> BoxFuture<'_, Result<PackStatus, ServiceError>>;
-
-    fn with_cold_scan(
-        &self,
-        from: Offset,
-        work: ScanWork,
-    ) -> BoxFuture<'_, Result<Option<Attempt<()>>, ServiceError>>;
-}
-
-impl<L: LocalCopy + Send> AnyCopy for L {
-    fn submit_append(&self, append: Append) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
-        Box::pin(LocalCopy::submit_append(self, append))
-    }
-
-    fn meter(&self) -> &Meter {
-        LocalCopy::meter(self)
-    }
-
-    fn readable(&self) -> Range<Offset> {
-        LocalCopy::readable(self)
-    }
-
-    fn frames_as(
-        &self,
-        range: Range<Offset>,
-        form: FrameForm,
-    ) -> BoxFuture<'_, Result<Frames, ServiceError>> {
-        Box::pin(LocalCopy::frames_as(self, range, form))
-    }
-
-    fn blocking_scan(
-        &self,
-        from: Offset,
-        work: &mut dyn FnMut(Scan) -> Result<(), LogError>,
-    ) -> Result<(), ServiceError> {
-        self.blocking_with_records(|log| work(log.scan(from)?))
-    }
-
-    fn first_local(&self) -> Option<Offset> {
-        Some(self.evicted().ok()??.offsets.end)
-    }
-
-    fn first_lost(&self) -> Option<Offset> {
-        LocalCopy::first_lost(self)
-    }
-
-    fn is_damaged_at(&self, offset: Offset) -> BoxFuture<'_, Result<bool, ServiceError>> {
-        Box::pin(self.with_records(move |log| log.is_damaged_at(offset)))
-    }
-
-    fn missing_files(&self) -> BoxFuture<'_, Result<MissingFiles, ServiceError>> {
-        Box::pin(LocalCopy::missing_files(self))
-    }
-
-    fn pack_status(&self) -> BoxFuture<'_, Result<PackStatus, ServiceError>> {
-        Box::pin(self.with_records(|log| Ok(log.pack_status())))
-    }
-
-    fn with_cold_scan(
-        &self,
-        from: Offset,
-        work: ScanWork,
-    ) -> BoxFuture<'_, Result<Option<Attempt<()>>, ServiceError>> {
-        Box::pin(cold_reads::attempt(self, (from, Access::Sequential), move |pack| {
-            work(pack.scan(from)?)
-        }))
-    }
-}
-
-/// Declares the methods of [`CommitLog`] with boxed futures, and forwards them. One list serves both, so none can fall
-/// back to a default.
-macro_rules! any_log {
-    (
-        $(fn $now:ident() -> $value:ty;)*
-        $(async fn $later:ident($($argument:ident: $kind:ty),*) -> $output:ty;)*
-    ) => {
-        /// [`CommitLog`] as a trait object.
-        pub(crate) trait AnyLog: Send + Sync {
-            $(fn $now(&self) -> $value;)*
-            $(fn $later(&self, $($argument: $kind),*) -> BoxFuture<'_, $output>;)*
-        }
-
-        impl<L: CommitLog> AnyLog for L {
-            $(fn $now(&self) -> $value {
-                CommitLog::$now(self)
-            })*
-            $(fn $later(&self, $($argument: $kind),*) -> BoxFuture<'_, $output> {
-                Box::pin(CommitLog::$later(self, $($argument),*))
-            })*
-        }
-    };
-}
-
-any_log! {
-    fn info() -> LogInfo;
-    fn append_offset() -> Offset;
-    fn unready() -> Option<ServiceError>;
-    fn starting() -> Option<ServiceError>;
-    fn cluster() -> Option<ClusterInfo>;
-    fn is_replicated() -> bool;
-    async fn submit(batch: Batch) -> Result<PendingAppend, ServiceError>;
-    async fn submit_as(batch: Batch, producer: Producer) -> Result<PendingAppend, ServiceError>;
-    async fn read(offset: Offset) -> Result<Record, ServiceError>;
-    async fn scan(from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError>;
-    async fn frames(range: Range<Offset>) -> Result<Frames, ServiceError>;
-    async fn saved_producers() -> Result<Vec<u8>, ServiceError>;
-    async fn outcomes() -> Result<Vec<u8>, ServiceError>;
-    async fn wait_for(offset: Offset) -> Result<(), ServiceError>;
-    async fn offset_at_time(timestamp_us: u64) -> Result<Offset, ServiceError>;
-    async fn truncate_before(offset: Offset) -> Result<Offset, ServiceError>;
-    async fn latest_info() -> Result<LogInfo, ServiceError>;
-    async fn details() -> Result<LogDetails, ServiceError>;
-    async fn change_cluster(change: ClusterChange) -> Result<(), String>;
-    async fn refused() -> ServiceError;
-    async fn ready() -> ();
-    async fn opened() -> ();
 }

@@ -1,6 +1,6 @@
 //! The logs of a server, as its protocols see them: one service over two ways to commit.
 //!
-//! - `service`, `reads`, `retention`, `stats`: the calls about logs and cursors, reads, retention and metrics
+//! - `service`, `retention`, `stats`: the calls about logs and cursors, retention and metrics
 //! - `read_permits`: limits concurrent reads, except while they wait for another machine
 //! - `expiry`: warns of records that arrive older than the retention
 //! - `deletion`: how far Kafka's DeleteRecords goes
@@ -13,11 +13,11 @@
 //! - `transactions`: the transaction coordinator, with its timeouts
 //! - `access`: changes of the stored ACL rules and users, and whether this server's copy of them is current
 //! - `rollback`: whether the previous release can still read the logs
-//! - `backend`, `local_copy`: what these need of a standalone server or of a node
+//! - `backend`, `log_copy`: what these need of a standalone server or of a node
 //! - `broker_state`: notifies when a node begins or ceases to lead
-//! - `commit_log`, `handle`, `search`, `times`: one log
+//! - `handle`, `search`, `times`: one log
 //! - `schema_topic`, `schemas`: follow the topic `_schemas`, and decode records with its schemas
-//! - `registry`, `starting`: the logs while they are still being opened
+//! - `registry`: finds a log by its name, and rejects calls while the logs are being opened
 
 pub(super) mod access;
 pub(super) mod backend;
@@ -26,16 +26,14 @@ pub(super) mod broker_state;
 pub(super) mod bucket;
 mod catalog_space;
 mod cold_reads;
-pub(super) mod commit_log;
 mod cut;
 pub(super) mod deletion;
 mod expiry;
 pub(super) mod groups;
 pub(super) mod handle;
-mod local_copy;
+pub(super) mod log_copy;
 pub(super) mod packer;
 pub(crate) mod read_permits;
-pub(crate) mod reads;
 pub(super) mod registry;
 mod restore;
 pub(super) mod retention;
@@ -45,7 +43,6 @@ pub(super) mod schemas;
 pub(super) mod scrub;
 pub(super) mod search;
 pub(super) mod service;
-pub(super) mod starting;
 pub(super) mod stats;
 pub(super) mod times;
 mod topics;

@@ -1,19 +1,17 @@
 //! The logs that a server offers. Every protocol resolves a name to a [`LogHandle`] here, once for each request.
 
-use std::fmt;
 use std::sync::Arc;
 
 use tokio::sync::SetOnce;
 
 use super::expiry::ExpiryCheck;
-use super::reads::LocalCopy;
 use crate::decoding::DEFAULT_TOPIC;
 use crate::log::{CatalogError, CursorStatus, CursorUpdate, LogError, LogId, LogName, LogSummary};
 use crate::service::audit::{Actor, Event, Summary};
 use crate::service::vitals::Vitals;
 use crate::service::{
-    Append, ClusterInfo, CommitLog, LogHandle, Logs, NewRecord, PendingAppend, ProgressNote,
-    Records, ServiceError,
+    Append, ClusterInfo, LogHandle, Logs, NewRecord, PendingAppend, ProgressNote, Records,
+    ServiceError,
 };
 
 /// The default and the largest number of logs in a page.
@@ -21,7 +19,7 @@ const MAX_PAGE_LOGS: u64 = 1000;
 
 /// The logs of a server. It listens while they are still being opened; until then, calls fail with `starting`.
 #[derive(Debug, Default)]
-pub(crate) struct LogRegistry {
+pub struct LogRegistry {
     opened: SetOnce<Opened>,
     progress: ProgressNote,
     is_replicated: bool,
@@ -31,16 +29,10 @@ pub(crate) struct LogRegistry {
     pub(crate) vitals: Arc<Vitals>,
 }
 
+#[derive(Debug)]
 struct Opened {
     default: LogHandle,
-    /// `None` if there is only the default log.
-    set: Option<Logs>,
-}
-
-impl fmt::Debug for Opened {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Opened")
-    }
+    set: Logs,
 }
 
 /// An append that its log has accepted.
@@ -64,7 +56,8 @@ impl<E> From<ServiceError> for SubmitError<E> {
 
 impl LogRegistry {
     /// A registry whose logs are being opened.
-    pub(crate) fn starting(progress: ProgressNote, is_replicated: bool) -> LogRegistry {
+    #[must_use]
+    pub fn starting(progress: ProgressNote, is_replicated: bool) -> LogRegistry {
         LogRegistry { progress, is_replicated, ..LogRegistry::default() }
     }
 
@@ -92,30 +85,23 @@ impl LogRegistry {
         Ok(cursors)
     }
 
-    /// Offers one log. Only the first call of this or of [`LogRegistry::open_all`] counts.
-    pub(crate) fn open_log(&self, log: Arc<impl CommitLog>) {
-        let _ =
-            self.opened.set(Opened { default: LogHandle::new(LogId::default(), log), set: None });
-    }
-
-    /// Offers a default log, and the named logs beside it.
-    pub(crate) fn open_all(&self, default: Arc<impl CommitLog + LocalCopy>, set: Logs) {
-        let default = LogHandle::of_copy(LogId::default(), default);
-        let _ = self.opened.set(Opened { default, set: Some(set) });
+    /// Offers the logs of the default log's server. Only the first call counts.
+    pub fn open(&self, default: LogHandle) {
+        let set = Logs { backend: Arc::clone(&default.backend) };
+        let _ = self.opened.set(Opened { default, set });
     }
 
     fn now(&self) -> Result<&Opened, ServiceError> {
-        let opened = self.opened.get().ok_or_else(|| self.progress.refusal())?;
-        opened.default.starting().map_or(Ok(opened), Err)
+        self.opened.get().ok_or_else(|| self.progress.refusal())
     }
 
     pub(crate) fn default_log(&self) -> Result<&LogHandle, ServiceError> {
         Ok(&self.now()?.default)
     }
 
-    /// Named logs and cursors, if the server has them.
+    /// All logs, with their cursors.
     pub(crate) fn set(&self) -> Result<&Logs, ServiceError> {
-        Ok(self.now()?.set.as_ref().ok_or(LogError::UpgradeNeeded)?)
+        Ok(&self.now()?.set)
     }
 
     /// The log of this name, which has to have `id` if one is given.
@@ -129,7 +115,7 @@ impl LogRegistry {
             Some(_) if name.is_default() => {
                 Err(LogError::from(CatalogError::LogReplaced { name: name.to_string() }).into())
             }
-            _ => self.set()?.handle(name, id).await,
+            _ => self.set()?.get(name, id).await,
         }
     }
 
@@ -165,10 +151,7 @@ impl LogRegistry {
                 ..NewRecord::default()
             }],
         };
-        let n_expired = match self.set().ok() {
-            Some(set) => self.expiry.count(set, (name, log), records).await,
-            None => 0,
-        };
+        let n_expired = self.expiry.count(self.set()?, (name, log), records).await;
         Ok(Queued { pending: log.submit_append(append).await?, n_expired })
     }
 
@@ -187,24 +170,57 @@ impl LogRegistry {
         Ok((logs, next_after))
     }
 
-    /// Why clients should fail over. A named log's trouble is no reason: the others still work.
+    /// Why clients should fail over.
     pub(crate) fn unready(&self) -> Option<ServiceError> {
-        self.default_log().map_or_else(Some, |log| log.unready())
+        self.set().map_or_else(Some, |set| set.backend.unready())
     }
 
-    /// Waits until the logs are open, and returns the default one.
-    pub(crate) async fn opened(&self) -> &LogHandle {
-        let default = &self.opened.wait().await.default;
-        default.opened().await;
-        default
+    /// Waits until the logs are open.
+    pub(crate) async fn opened(&self) -> &Logs {
+        &self.opened.wait().await.set
     }
 
     pub(crate) fn cluster(&self) -> Option<ClusterInfo> {
-        self.default_log().ok()?.cluster()
+        self.set().ok()?.backend.cluster()
     }
 
     /// Whether the logs are replicated. That is known before [`LogRegistry::cluster`] is.
-    pub(crate) fn is_replicated(&self) -> bool {
-        self.is_replicated || self.opened.get().is_some_and(|opened| opened.default.is_replicated())
+    pub(crate) const fn is_replicated(&self) -> bool {
+        self.is_replicated
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::{Log, RecoveryProgress};
+    use crate::service::LocalLogSet;
+
+    #[tokio::test]
+    async fn a_starting_registry_rejects_with_the_progress_until_it_gets_its_logs() {
+        let note = ProgressNote::default();
+        let logs = LogRegistry::starting(note.clone(), true);
+        note.set(RecoveryProgress { n_examined: 1, n_segments: 3, position: 10, store_bytes: 40 });
+        let default = LogName::default();
+        for refusal in [logs.get(&default, None).await.err(), logs.set().err(), logs.unready()] {
+            let refusal = refusal.expect("an error");
+            assert_eq!(refusal.code(), "starting");
+            assert!(refusal.to_string().contains("segment 2 of 3, 10 of 40 bytes"), "{refusal}");
+        }
+        note.wait("b doesn't respond".to_owned());
+        let refusal = logs.unready().expect("an error");
+        assert_eq!(refusal.to_string(), "this node waits for its cluster: b doesn't respond");
+        assert!(logs.is_replicated() && logs.cluster().is_none());
+        let mut opened = std::pin::pin!(logs.opened());
+        assert!(futures_util::poll!(&mut opened).is_pending());
+
+        let dir = tempfile::tempdir().expect("a directory");
+        let log = Log::open_default(dir.path()).expect("a log");
+        let set = LocalLogSet::start(log, <_>::default(), None).expect("storage threads");
+        set.offer(&logs);
+        opened.await;
+        assert!(logs.get(&default, None).await.is_ok() && logs.set().is_ok());
+        assert!(logs.unready().is_none());
+        set.close().await.expect("a close");
     }
 }

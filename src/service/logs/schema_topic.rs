@@ -116,7 +116,7 @@ impl Schemas {
             _ => logs.current_catalog().await?,
         };
         match catalog.get(&self.topic) {
-            Ok(entry) => Ok(Some(logs.handle(&self.topic, Some(entry.id)).await?)),
+            Ok(entry) => Ok(Some(logs.get(&self.topic, Some(entry.id)).await?)),
             Err(CatalogError::NoSuchLog { .. }) => Ok(None),
             Err(error) => Err(LogError::from(error).into()),
         }

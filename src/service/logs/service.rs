@@ -1,5 +1,6 @@
 //! `Logs`: the calls about a server's logs and cursors, written once for both backends.
 
+use std::fmt;
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
@@ -16,7 +17,8 @@ use crate::service::{NO_LEADER, ServiceError};
 /// All logs of a server, with their cursors. Every call is linearizable, and every change durable when it returns.
 ///
 /// A method that takes an id rejects a log of the same name that has another one, with `log_replaced`.
-pub(crate) struct Logs {
+#[derive(Clone)]
+pub struct Logs {
     pub(crate) backend: Arc<dyn Backend>,
 }
 
@@ -51,19 +53,11 @@ impl Logs {
         Ok(find(&catalog, name, id)?.id)
     }
 
-    /// Returns a log. It stays bound to its id: once the log is deleted, its calls fail with `no_such_log`.
-    pub(crate) async fn handle(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-    ) -> Result<LogHandle, ServiceError> {
+    /// Returns a log.
+    pub async fn get(&self, name: &LogName, id: Option<LogId>) -> Result<LogHandle, ServiceError> {
         let id = self.resolve(name, id).await?;
-        let log = Arc::clone(&self.backend).log(name, id).await?;
-        let backend = Arc::clone(&self.backend);
-        let topic = name.topic_name();
-        Ok(log.with_time_rules(move || {
-            backend.cached_catalog().map(|catalog| catalog.time_rules(&topic)).unwrap_or_default()
-        }))
+        let copy = Arc::clone(&self.backend).log(name, id).await?;
+        Ok(LogHandle::new(name, id, copy, Arc::clone(&self.backend)))
     }
 
     pub(crate) async fn describe(
@@ -110,7 +104,7 @@ impl Logs {
     }
 
     /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
-    pub(crate) async fn list(
+    pub async fn list(
         &self,
         after: Option<LogName>,
         limit: usize,
@@ -125,7 +119,8 @@ impl Logs {
         .await
     }
 
-    pub(crate) async fn create(
+    /// Creates an empty log.
+    pub async fn create(
         &self,
         name: &LogName,
         settings: LogSettings,
@@ -150,11 +145,7 @@ impl Logs {
     }
 
     /// Deletes a log with its records and cursors.
-    pub(crate) async fn delete(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-    ) -> Result<(), ServiceError> {
+    pub async fn delete(&self, name: &LogName, id: Option<LogId>) -> Result<(), ServiceError> {
         let id = self.resolve(name, id).await?;
         self.commit(Change::Delete { name: name.clone(), id }).await?;
         if let Some(catalog) = self.backend.cached_catalog() {
@@ -167,7 +158,7 @@ impl Logs {
     }
 
     /// The cursors of a log, sorted by name; with `only`, just that one.
-    pub(crate) async fn cursors(
+    pub async fn cursors(
         &self,
         name: &LogName,
         id: Option<LogId>,
@@ -180,7 +171,7 @@ impl Logs {
     }
 
     /// Sets cursors of any logs, all or none.
-    pub(crate) async fn set_cursors(
+    pub async fn set_cursors(
         &self,
         updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
     ) -> Result<Vec<CursorStatus>, ServiceError> {
@@ -198,7 +189,8 @@ impl Logs {
         self.commit(Change::SetCursors(bound)).await
     }
 
-    pub(crate) async fn delete_cursor(
+    /// Deletes a cursor.
+    pub async fn delete_cursor(
         &self,
         name: &LogName,
         id: Option<LogId>,
@@ -241,6 +233,12 @@ impl Logs {
         let table = self.backend.table();
         self.backend.run_blocking(Box::new(move || drop(sender.send(work(&*table))))).await?;
         Ok(result.await.unwrap_or(Err(LogError::Closed))?)
+    }
+}
+
+impl fmt::Debug for Logs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Logs")
     }
 }
 

@@ -5,18 +5,19 @@ use std::path::Path;
 
 use super::*;
 use crate::log::{Log, LogConfig, Offset};
-use crate::service::{Batch, CommitLog, LocalLog, LocalLogConfig, NewRecord, ScanLimits};
+use crate::service::{Batch, LocalLogSet, LogHandle, NewRecord, ScanLimits};
 use crate::telemetry::ExpositionFormat;
 
-fn start(dir: &Path) -> (LocalLog, Arc<Metrics>) {
+fn start(dir: &Path) -> (LocalLogSet, LogHandle, Arc<Metrics>) {
     let metrics = Arc::new(Metrics::new());
     let config = LogConfig {
         observer: Some(observer(&metrics, ProgressNote::default())),
         ..LogConfig::default()
     };
     let log = Log::open(dir, config).expect("a log");
-    let log = LocalLog::start_metered(log, &LocalLogConfig::default(), &metrics);
-    (log.expect("a storage thread"), metrics)
+    let set = LocalLogSet::start(log, <_>::default(), Some(&metrics)).expect("storage threads");
+    let log = set.log();
+    (set, log, metrics)
 }
 
 #[track_caller]
@@ -31,7 +32,7 @@ fn limits(skips_corrupt: bool) -> ScanLimits {
     ScanLimits { end: None, max_records: 100, max_bytes: 1 << 20, skips_corrupt }
 }
 
-async fn append(log: &LocalLog, values: &[&'static str]) {
+async fn append(log: &LogHandle, values: &[&'static str]) {
     let records = values.iter().map(|value| NewRecord::new(*value)).collect();
     log.append(Batch { records, expected_offset: None }).await.expect("an append");
 }
@@ -39,7 +40,7 @@ async fn append(log: &LocalLog, values: &[&'static str]) {
 #[tokio::test]
 async fn appends_and_reads_are_counted() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (log, metrics) = start(dir.path());
+    let (set, log, metrics) = start(dir.path());
     append(&log, &["one", "three"]).await;
     append(&log, &["four"]).await;
     log.read(Offset(1)).await.expect("a record");
@@ -65,14 +66,14 @@ async fn appends_and_reads_are_counted() {
             "proglog_corrupt_records_total 0",
         ],
     );
-    log.close().await.expect("closed");
+    set.close().await.expect("closed");
     assert_shows(&metrics, &["proglog_writable 0.0", "proglog_fsync_duration_seconds_count 3"]);
 }
 
 #[tokio::test]
 async fn damage_is_counted_when_it_is_met() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (log, metrics) = start(dir.path());
+    let (_set, log, metrics) = start(dir.path());
     append(&log, &["one", "two", "three"]).await;
     let store = dir.path().join("0.store");
     let mut bytes = fs::read(&store).expect("a store");
@@ -91,9 +92,9 @@ async fn damage_is_counted_when_it_is_met() {
 #[tokio::test]
 async fn recovery_shows_what_it_cut() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (log, _) = start(dir.path());
+    let (set, log, _) = start(dir.path());
     append(&log, &["one"]).await;
-    log.close().await.expect("closed");
+    set.close().await.expect("closed");
     drop(log);
     let store = dir.path().join("0.store");
     let mut bytes = fs::read(&store).expect("a store");
@@ -109,8 +110,8 @@ async fn recovery_shows_what_it_cut() {
 #[tokio::test]
 async fn a_log_that_is_dropped_is_not_kept_by_its_metrics() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (log, metrics) = start(dir.path());
-    log.close().await.expect("closed");
+    let (set, log, metrics) = start(dir.path());
+    set.close().await.expect("closed");
     drop(log);
     let text = metrics.render(ExpositionFormat::Classic);
     assert!(!text.contains("proglog_next_offset"), "{text}");

@@ -22,17 +22,14 @@ use self::directory::Directory;
 use self::slots::Slots;
 use super::local::slot::{Slot, SlotOwner};
 use super::local::storage::Storage;
-use crate::log::{
-    CursorStatus, CursorUpdate, Expected, Log, LogError, LogId, LogName, LogSet, LogSettings,
-    LogSummary, SyncPolicy, max_segment_bytes,
-};
+use crate::log::{Log, LogError, LogId, LogName, LogSet, SyncPolicy, max_segment_bytes};
 use crate::service::ServedBucket;
 use crate::service::logs::service::warn_of_hole;
 use crate::service::meter::Meter;
 use crate::service::vitals::ScrubState;
 use crate::service::{
-    Backend, CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError,
-    disown_foreign_stores, export_logs, start_packer, start_retention,
+    Backend, DiskWatch, LogHandle, LogRegistry, Logs, ServiceError, disown_foreign_stores,
+    export_logs, start_packer, start_retention,
 };
 use crate::telemetry::Metrics;
 
@@ -43,11 +40,10 @@ const STORE_INTERVAL: Duration = Duration::from_secs(2);
 const UNLOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The logs of one directory. They share one queue budget, the storage threads, the disk monitor and retention.
-///
-/// Methods that take an id reject a log of the same name that has another one, with `log_replaced`.
 #[derive(Debug)]
 pub struct LocalLogSet {
     direct: Arc<Direct>,
+    logs: Logs,
 }
 
 impl LocalLogSet {
@@ -80,7 +76,7 @@ impl LocalLogSet {
         let directory = Arc::new(Directory::new(logs, log_config, config, storage.waits.clone())?);
         report(&directory);
         save_missing_starts(&directory);
-        let owner = Some(Arc::clone(&directory) as _);
+        let owner = Arc::clone(&directory) as _;
         let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
 
@@ -99,31 +95,35 @@ impl LocalLogSet {
         let unload = move || unloaded.unload_idle_producers();
         storage.background.start("proglog-tables", UNLOAD_INTERVAL, unload)?;
 
-        let set = LocalLogSet { direct: Arc::new(Direct::new(slots, storage)) };
+        let direct = Arc::new(Direct::new(slots, storage));
         if let Some(metrics) = metrics {
-            export_logs(&set.direct.slots, set.direct.coordinator(), metrics);
+            export_logs(&direct.slots, direct.coordinator(), metrics);
         }
-        set.service().start_transaction_clock();
-        Ok(set)
+        let logs = Logs { backend: Arc::clone(&direct) as _ };
+        logs.start_transaction_clock();
+        Ok(LocalLogSet { direct, logs })
     }
 
-    /// Monitors the disk from now on, for all logs; see [`LocalLog::watch_disk`].
+    /// Monitors the disk from now on. Appends are rejected while it is nearly full. After an append met a full disk,
+    /// appends resume as soon as there is free space.
     ///
     /// # Errors
     /// A thread can't be spawned.
     pub fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
-        self.default_log().watch_disk(watch)
+        self.direct.default_log().watch_disk(watch)
     }
 
-    fn default_log(&self) -> LocalLog {
-        self.direct.local_log(Arc::clone(&self.direct.slots.default))
+    /// Returns the default log.
+    #[must_use]
+    pub fn log(&self) -> LogHandle {
+        let copy = Arc::new(self.direct.default_log());
+        LogHandle::new(&LogName::default(), LogId::default(), copy, Arc::clone(&self.direct) as _)
     }
 
-    pub(crate) fn service(&self) -> Logs {
-        let logs = Logs { backend: Arc::clone(&self.direct) as _ };
-        // The set may have been started outside of a runtime.
-        logs.start_transaction_clock();
-        logs
+    /// Returns all logs, with their cursors.
+    #[must_use]
+    pub const fn logs(&self) -> &Logs {
+        &self.logs
     }
 
     /// Creates the catalog, unless there is one, so that Kafka's clients get the same cluster id before and after the
@@ -148,95 +148,9 @@ impl LocalLogSet {
     }
 
     /// Lets a server serve these logs.
-    pub(crate) fn offer(&self, registry: &LogRegistry) {
+    pub fn offer(&self, registry: &LogRegistry) {
         self.direct.storage.waits.connect(&registry.vitals.waits);
-        registry.open_all(Arc::new(self.default_log()), self.service());
-    }
-
-    /// Returns a log. It stays bound to that id: once the log is deleted, its calls fail with `no_such_log`.
-    ///
-    /// # Errors
-    /// `no_such_log`, `log_replaced`, `catalog_damaged`, `log_missing`, or a failed read.
-    pub async fn get(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-    ) -> Result<impl CommitLog + use<>, ServiceError> {
-        let id = self.service().resolve(name, id).await?;
-        Ok(self.direct.local_log(self.direct.slot(name, id).await?))
-    }
-
-    /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
-    ///
-    /// # Errors
-    /// `catalog_damaged`, or a failed read.
-    pub async fn list(
-        &self,
-        after: Option<LogName>,
-        limit: usize,
-        is_visible: impl Fn(&LogName) -> bool + Send + 'static,
-    ) -> Result<Vec<LogSummary>, ServiceError> {
-        self.service().list(after, limit, is_visible).await
-    }
-
-    /// Creates an empty log durably.
-    ///
-    /// # Errors
-    /// `log_exists`, `too_many_logs`, `bad_log_settings`, `catalog_full`, or the errors of a full or failing disk.
-    pub async fn create(
-        &self,
-        name: &LogName,
-        settings: LogSettings,
-    ) -> Result<LogSummary, ServiceError> {
-        self.service().create(name, settings).await
-    }
-
-    /// Deletes a log with its records and cursors, durably.
-    ///
-    /// # Errors
-    /// `no_such_log`, `log_replaced`, or an I/O error, after which it may be deleted.
-    pub async fn delete(&self, name: &LogName, id: Option<LogId>) -> Result<(), ServiceError> {
-        self.service().delete(name, id).await
-    }
-
-    /// The cursors of a log, sorted by name; with `only`, just that one.
-    ///
-    /// # Errors
-    /// `no_such_log`, `no_such_cursor`, `log_replaced`, `catalog_damaged`, or a failed read.
-    pub async fn cursors(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-        only: Option<String>,
-    ) -> Result<Vec<CursorStatus>, ServiceError> {
-        self.service().cursors(name, id, only).await
-    }
-
-    /// Sets cursors of any logs, all or none, durably. The records before them are synced first, so that no power cut
-    /// leaves a cursor beyond the end of its log.
-    ///
-    /// # Errors
-    /// `cursor_mismatch`, `offset_out_of_range`, `bad_cursor`, the errors of [`LocalLogSet::get`], or an I/O error,
-    /// after which they may be set.
-    pub async fn set_cursors(
-        &self,
-        updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
-    ) -> Result<Vec<CursorStatus>, ServiceError> {
-        self.service().set_cursors(updates).await
-    }
-
-    /// Deletes a cursor, durably.
-    ///
-    /// # Errors
-    /// `no_such_cursor`, `cursor_mismatch`, the errors of [`LocalLogSet::get`], or an I/O error.
-    pub async fn delete_cursor(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-        cursor: String,
-        expected: Expected,
-    ) -> Result<(), ServiceError> {
-        self.service().delete_cursor(name, id, cursor, expected).await
+        registry.open(self.log());
     }
 
     /// Rejects further requests, finishes the appends that wait, then syncs and closes all logs.

@@ -9,7 +9,7 @@ pub struct LogInfo {
     /// The first offset still kept.
     pub lowest: Offset,
     /// The offset up to which the log can be read. The next append will get it, unless an open transaction holds up
-    /// readers here; see [`CommitLog::append_offset`](crate::service::CommitLog::append_offset).
+    /// readers here; see `LogHandle::append_offset`.
     pub next: Offset,
     /// The offset below which no record can be lost, not even by a power loss: all of them are durable, and committed
     /// as the log's policy demands. Unless each append is synced, it lags behind `next`, and it is never beyond that.

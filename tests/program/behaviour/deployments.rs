@@ -4,15 +4,11 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::{NodeConfig, NodeLimits, Timing};
 use proglog::log::{Log, LogConfig};
-use proglog::server::{self, Listeners, ServerConfig};
-use proglog::service::{LocalLog, LocalLogConfig, LocalLogSet, LocalLogSetConfig, Retention};
 
 use crate::behaviour::interfaces::{
-    Engine, Feature, Grpc, Http, Interface, Kafka, Library, RustClient, block_on,
+    Engine, Feature, Grpc, Http, Interface, Kafka, RustClient, block_on,
 };
-use crate::nodes::{Nodes, listen};
 use crate::s3::S3;
 use crate::servers::Servers;
 
@@ -183,65 +179,11 @@ fn cluster_with(limits: Limits, bucket: Option<S3>) -> Deployment {
     Deployment::of_servers(routes, leader, servers, bucket)
 }
 
-pub(crate) fn local_log_set(limits: Limits) -> Deployment {
+/// A `Log` without a server, as a program embeds it.
+pub(crate) fn embedded_log() -> Deployment {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = Log::open(dir.path(), log_config()).expect("a log");
-    let mut config = LocalLogSetConfig::default();
-    config.max_logs = limits.max_logs;
-    config.max_open_logs = limits.max_open_logs;
-    config.hold_bytes = HOLD_BYTES;
-    let logs = Arc::new(LocalLogSet::start(log, config, None).expect("storage threads"));
-    let routes = vec![Route::new("LocalLogSet", Library(Arc::clone(&logs)), Library(logs))];
-    Deployment::new(routes, dir)
-}
-
-pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
-    let mut node_limits = NodeLimits::default();
-    node_limits.max_logs = limits.max_logs;
-    node_limits.max_open_logs = limits.max_open_logs;
-    node_limits.hold_bytes = HOLD_BYTES;
-    let configure = |node: NodeConfig| {
-        let timing = Timing { election: ELECTION_TIMEOUT, ..node.timing };
-        NodeConfig { log: log_config(), timing, ..node }
-    };
-    let nodes = block_on(async {
-        let nodes = Nodes::bootstrap_with_limits(&["a", "b"], configure, node_limits).await;
-        for number in 0..nodes.len() {
-            nodes.log(number).retain(Retention::default()).expect("a thread for retention");
-        }
-        nodes
-    });
-    let leader = block_on(nodes.leader());
-    let follower = 1 - leader;
-    let library = |number: usize| Library(Arc::new(nodes.logs(number)));
-    let routes = vec![
-        Route::new("ClusterLogSet at the leader", library(leader), library(follower)),
-        Route::new("ClusterLogSet at a follower", library(follower), library(leader)),
-    ];
-    Deployment::new(routes, nodes)
-}
-
-/// A `Log` without a server, and `server::run` for a single log. Only programs that embed the library have these.
-pub(crate) fn single_log() -> Deployment {
-    let dir = tempfile::tempdir().expect("a directory");
-    let open = |name: &str| Log::open(&dir.path().join(name), log_config()).expect("a log");
-    let served = LocalLog::start(open("served"), &LocalLogConfig::default()).expect("a thread");
-    let (http_listener, http) = block_on(listen());
-    let (grpc_listener, grpc) = block_on(listen());
-    let listeners = Listeners { http: Some(http_listener), grpc: Some(grpc_listener) };
-    let config = ServerConfig::for_records_of(MAX_RECORD_BYTES as u64);
-    let (trigger, shutdown) = server::shutdown();
-    block_on(async {
-        tokio::spawn(server::run(listeners, Arc::new(served), config, shutdown));
-    });
-    let engine = Arc::new(open("embedded"));
-    let mut routes = vec![
-        Route::new("Log", Engine(Arc::clone(&engine)), Engine(engine)),
-        Route::new("HTTP of server::run", Http::new(&http), Http::new(&http)),
-        Route::new("the Rust client of server::run", RustClient::new(&grpc), Http::new(&http)),
-    ];
-    for route in &mut routes {
-        route.lacks.push((Feature::Catalog, "a single log has no named logs and no cursors"));
-    }
-    Deployment::new(routes, (trigger, dir))
+    let log = Arc::new(Log::open(dir.path(), log_config()).expect("a log"));
+    let mut route = Route::new("Log", Engine(Arc::clone(&log)), Engine(log));
+    route.lacks.push((Feature::Catalog, "a single log has no named logs and no cursors"));
+    Deployment::new(vec![route], dir)
 }

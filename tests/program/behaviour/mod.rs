@@ -18,8 +18,7 @@ mod rules;
 mod runner;
 
 use deployments::{
-    ROOMY, TIGHT, cluster, cluster_log_set, evicting_cluster, evicting_standalone, local_log_set,
-    single_log, standalone,
+    ROOMY, TIGHT, cluster, embedded_log, evicting_cluster, evicting_standalone, standalone,
 };
 use runner::{run_concurrently, run_in_turn};
 
@@ -55,24 +54,13 @@ fn default_log_and_limits_of_a_cluster() {
 }
 
 #[test]
-fn named_logs_of_a_local_log_set() {
-    run_concurrently(&local_log_set(ROOMY));
+fn named_logs_over_grpc() {
+    run_concurrently(&standalone(ROOMY).only(&["gRPC"]));
 }
 
 #[test]
-fn default_log_and_limits_of_a_local_log_set() {
-    run_in_turn(&local_log_set(TIGHT));
-}
-
-#[test]
-#[ignore = "slow; .ci/run runs it"]
-fn named_logs_of_a_cluster_log_set() {
-    run_concurrently(&cluster_log_set(ROOMY).only(&["ClusterLogSet at the leader"]));
-}
-
-#[test]
-fn single_logs() {
-    run_in_turn(&single_log());
+fn an_embedded_log() {
+    run_in_turn(&embedded_log());
 }
 
 /// In a debug build a case costs a cluster several times as much, so the tests above take only some routes.
@@ -84,13 +72,6 @@ mod every_route {
     fn of_a_cluster() {
         run_concurrently(&cluster(ROOMY));
         run_in_turn(&cluster(TIGHT));
-    }
-
-    #[test]
-    #[ignore = "takes a minute; .ci/run release runs it"]
-    fn of_a_cluster_log_set() {
-        run_concurrently(&cluster_log_set(ROOMY));
-        run_in_turn(&cluster_log_set(TIGHT));
     }
 
     #[test]

@@ -2,24 +2,23 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::client::{Client, ClientConfig, RetryConfig};
 use proglog::log::LogConfig;
-use proglog::server::{self, ServerConfig};
-use proglog::service::{Batch, LocalLog, NewRecord};
+use proglog::server::ServerConfig;
+use proglog::service::{Batch, NewRecord};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 
-use crate::in_process::{self, ANY_PORT, listen_at, local_log};
+use crate::in_process::{self, ANY_PORT, listen_at, open_logs};
 
 /// A server with a log in a directory of its own.
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
     dir: TempDir,
     config: LogConfig,
-    running: Option<(in_process::Server, Arc<LocalLog>)>,
+    running: Option<in_process::Server>,
 }
 
 impl Server {
@@ -37,18 +36,15 @@ impl Server {
     }
 
     fn run(&mut self, listener: TcpListener) {
-        let log = Arc::new(local_log(self.dir.path(), self.config.clone()));
+        let logs = open_logs(self.dir.path(), self.config.clone());
         let mut config = ServerConfig::for_records_of(self.config.max_record_bytes);
         config.grace = Duration::from_secs(1);
-        let server = server::Server::new(Arc::clone(&log), config);
-        self.running = Some((in_process::Server::start(server, listener), log));
+        self.running = Some(in_process::Server::of_logs(logs, config, listener));
     }
 
     /// Stops the server as a signal would. Its port stays reserved, so that `restart` gets it.
     pub(crate) async fn stop(&mut self) {
-        let (server, log) = self.running.take().expect("it runs");
-        server.stop().await;
-        log.close().await.expect("closed");
+        self.running.take().expect("it runs").stop().await;
     }
 
     pub(crate) fn restart(&mut self) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use proglog::cluster::{Node, NodeConfig, Peer, Seeds};
 use proglog::server::{self, Protection, ServerConfig};
-use proglog::service::CommitLog;
+use proglog::service::LogRegistry;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 
@@ -68,7 +68,7 @@ pub(crate) async fn bootstrap<const N: usize>(
 
 impl TestNode {
     fn serve(&mut self, listener: TcpListener) {
-        let server = server::Server::new(self.node.log(), self.config.clone());
+        let server = server::Server::new(LogRegistry::of(self.node.log()), self.config.clone());
         self.serving = Some(Server::start(server, listener));
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proglog::cluster::StoppedServer;
 use proglog::log::Offset;
-use proglog::service::{Batch, CommitLog};
+use proglog::service::Batch;
 
 use crate::nodes::{Nodes, batch};
 use crate::waiting::until;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use proglog::cluster::{Node, NodeConfig, Peer, Seeds};
 use proglog::log::{LogConfig, LogError};
-use proglog::service::{CommitLog, ServiceError};
+use proglog::service::ServiceError;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use proglog::cluster::StoppedServer;
 use proglog::log::{Offset, Verdict, verify};
-use proglog::service::CommitLog;
 
 use crate::nodes::Nodes;
 use crate::waiting::until;

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use proglog::cluster::{Node, Seeds};
 use proglog::log::member::{Boundary, Entry, EntryId, MemberLog, Payload, Vote};
 use proglog::log::{LogConfig, NewRecord, Verdict, verify};
-use proglog::service::{ClusterChange, CommitLog};
+use proglog::service::ClusterChange;
 
 use crate::nodes::{Nodes, config, listen};
 use crate::waiting::{PATIENCE, until};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use proglog::cluster::{NodeConfig, Timing};
 use proglog::log::{LogError, Offset};
 use proglog::service::{
-    ClusterChange, CommitLog, DiskUse, DiskWatch, Retention, ServerInfo, ServiceError, Watermarks,
+    ClusterChange, DiskUse, DiskWatch, Retention, ServerInfo, ServiceError, Watermarks,
 };
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
@@ -93,10 +93,9 @@ async fn a_leader_whose_retention_finds_no_quorum_closes_all_the_same() {
     }
     nodes.kill((leader + 1) % 3);
     nodes.kill((leader + 2) % 3);
-    let log = nodes.log(leader);
-    log.retain(Retention { max_age: None, max_bytes: Some(1) }).expect("a thread");
+    nodes.node(leader).retain(Retention { max_age: None, max_bytes: Some(1) }).expect("a thread");
     tokio::time::sleep(Duration::from_millis(200)).await;
-    let closed = timeout(Duration::from_secs(30), log.close()).await;
+    let closed = timeout(Duration::from_secs(30), nodes.node(leader).close()).await;
     closed.expect("it doesn't wait for the others").expect("a clean end");
 }
 
@@ -125,7 +124,7 @@ async fn only_a_node_that_responds_is_asked_to_lead() {
     .await;
     log.change_cluster(ClusterChange::Lead(None)).await.expect("another one leads");
     let transferred = timeout(election, async {
-        while !nodes.log(living).is_leader() {
+        while !nodes.node(living).is_leader() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     });
@@ -152,7 +151,7 @@ async fn a_quorum_of_full_disks_stops_appends_and_still_removes_old_records() {
         nodes.append(leader, &[&value[..]; 20]).await;
     }
     for full in [(leader + 1) % 3, (leader + 2) % 3] {
-        nodes.log(full).watch_disk(disk(96)).expect("a thread");
+        nodes.node(full).watch_disk(disk(96));
     }
     until("appends are rejected", async || {
         let error = nodes.log(leader).append(batch(&["y"])).await.err()?;
@@ -173,9 +172,9 @@ async fn a_node_whose_disk_is_full_does_not_keep_leading() {
     let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     nodes.append(leader, &["x"]).await;
-    nodes.log(leader).watch_disk(disk(99)).expect("a thread");
+    nodes.node(leader).watch_disk(disk(99));
     until("a node with space leads and appends", async || {
-        let other = (0..3).find(|number| *number != leader && nodes.log(*number).is_leader())?;
+        let other = (0..3).find(|number| *number != leader && nodes.node(*number).is_leader())?;
         nodes.log(other).append(batch(&["y"])).await.ok().map(drop)
     })
     .await;
@@ -203,7 +202,7 @@ async fn damage_on_the_leader_costs_no_record_and_an_intact_node_takes_over() {
         assert_eq!(nodes.values(reader).await, values, "server {reader}");
     }
     let successor = until("an intact node leads", async || {
-        (0..3).find(|number| *number != leader && nodes.log(*number).is_leader())
+        (0..3).find(|number| *number != leader && nodes.node(*number).is_leader())
     })
     .await;
     let problem =
@@ -228,7 +227,7 @@ async fn a_node_without_a_quorum_stops_within_seconds() {
     nodes.kill((leader + 2) % 3);
     let log = nodes.log(leader);
     let pending = log.submit(batch(&["y"])).await.expect("it is accepted");
-    let closed = timeout(Duration::from_secs(9), log.close()).await;
+    let closed = timeout(Duration::from_secs(9), nodes.node(leader).close()).await;
     closed.expect("before a container is killed").expect("a clean end");
     assert!(matches!(pending.await, Err(ServiceError::AnswerLost)), "nobody knows");
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
 use proglog::cluster::{NodeConfig, Timing};
-use proglog::service::{ClusterChange, CommitLog};
+use proglog::service::ClusterChange;
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
@@ -34,7 +34,7 @@ async fn a_leader_that_loses_its_quorum_ends_its_waiting_requests() {
         let read = tokio::spawn(async move { reader.latest_info().await });
         let pending = log.submit(batch(&["y"])).await.expect("it is accepted");
         sleep(Duration::from_millis(100)).await;
-        if !log.is_leader() {
+        if !nodes.node(leader).is_leader() {
             break;
         }
         appends.push(pending);
@@ -55,7 +55,7 @@ async fn a_leader_hands_over_before_it_is_removed() {
     let log = nodes.log(leader);
     let remove = ClusterChange::Remove(nodes.peers[leader].name.clone());
     log.change_cluster(remove).await.expect("the others are a quorum");
-    assert!(!log.is_leader(), "it has removed itself");
+    assert!(!nodes.node(leader).is_leader(), "it has removed itself");
     nodes.append((leader + 1) % 3, &["y"]).await;
     let read = timeout(SOON, log.latest_info()).await.expect("it notices that it was removed");
     assert_eq!(read.expect_err("it gets no more entries").code(), "takes_no_part");
@@ -79,10 +79,9 @@ async fn a_leader_that_stops_passes_over_a_node_that_has_just_died() {
     let dead = *others.iter().max_by_key(|number| servers[**number].id).expect("a node");
     nodes.kill(dead);
     nodes.wait_for_ends(dead..dead + 1).await;
-    let log = nodes.log(leader);
-    log.close().await.expect("a clean end");
+    nodes.node(leader).close().await.expect("a clean end");
     let living = others.into_iter().filter(|number| *number != dead);
-    assert_eq!(living.filter(|number| nodes.log(*number).is_leader()).count(), 1);
+    assert_eq!(living.filter(|number| nodes.node(*number).is_leader()).count(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proglog::cluster::{Node, NodeConfig, Seeds, StoppedServer};
 use proglog::log::{LogError, Offset};
-use proglog::service::{ClusterChange, CommitLog, ServerInfo, ServerRole, ServiceError};
+use proglog::service::{ClusterChange, ServerInfo, ServerRole, ServiceError};
 use tokio::time::timeout;
 
 use crate::nodes::{Nodes, batch, config, listen};
@@ -167,7 +167,7 @@ async fn changes_wait_through_a_failover() {
     for next in [asked, other, asked] {
         let lead = ClusterChange::Lead(Some(nodes.peers[next].name.clone()));
         log.change_cluster(lead).await.expect("a transfer");
-        assert!(nodes.log(next).is_leader(), "it leads when the call returns");
+        assert!(nodes.node(next).is_leader(), "it leads when the call returns");
     }
 }
 
@@ -197,7 +197,7 @@ async fn nodes_find_each_other_by_join_after_all_have_moved() {
         }
         running[2].log().append(batch(&["x"])).await.expect("an append");
         for node in running {
-            node.log().close().await.expect("a clean end");
+            node.close().await.expect("a clean end");
         }
         for name in ["a", "b", "c"] {
             until("its directory is free", async || {

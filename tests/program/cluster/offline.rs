@@ -5,7 +5,7 @@ use std::path::Path;
 use proglog::cluster::{Node, Seeds, StoppedServer};
 use proglog::log::member::{Boundary, MemberLog};
 use proglog::log::{LogConfig, Offset};
-use proglog::service::{ClusterChange, CommitLog, ServerRole};
+use proglog::service::{ClusterChange, ServerRole};
 
 use crate::nodes::{Nodes, all_records, batch, config, listen, steady};
 use crate::waiting::until;

@@ -1,7 +1,6 @@
 //! When clients should ask another node.
 
 use proglog::log::Offset;
-use proglog::service::CommitLog;
 use tokio::time::timeout;
 
 use crate::nodes::Nodes;

@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 use futures_util::future::join_all;
 use proglog::cluster::{Node, Peer, Seeds, StoppedServer};
 use proglog::log::{Append, Log, LogConfig, LogReader, NewRecord, Offset, Verdict, verify};
-use proglog::service::CommitLog;
 use tempfile::TempDir;
 
 use crate::nodes::{batch, config, listen};
@@ -117,7 +116,7 @@ async fn the_cluster_starts_and_continues() {
     let is_purged = async || (!cluster.join("c/20.store").exists()).then_some(());
     until("c has removed what the others had", is_purged).await;
     for node in &nodes {
-        node.log().close().await.expect("a clean end");
+        node.close().await.expect("a clean end");
     }
     for dir in NAMES.map(|name| cluster.join(name)) {
         assert_holds(&dir, 25..60);

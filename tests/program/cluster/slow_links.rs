@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use proglog::cluster::{Node, NodeConfig, Seeds, Timing};
 use proglog::log::Offset;
-use proglog::service::CommitLog;
 use rustix::process::Signal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

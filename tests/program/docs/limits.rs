@@ -3,7 +3,6 @@
 //! limit.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,8 +13,9 @@ use proglog::cluster::{NodeConfig, Timing};
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
 use proglog::service::{
-    Appended, Batch, CommitLog, Durability, LocalLogConfig, NewRecord, Offset, ServiceError,
+    Appended, Batch, Durability, LocalLogConfig, NewRecord, Offset, ServiceError,
 };
+use proglog::testing::FakeLog;
 use proglog::wire::v1::{self, log_client::LogClient};
 use prost::Message;
 use tempfile::TempDir;
@@ -27,8 +27,7 @@ use tonic::Code;
 use tonic::transport::Channel;
 
 use crate::docs::page::Page;
-use crate::fake_log::Fake;
-use crate::in_process::{Server, defaults, local_log};
+use crate::in_process::{Server, defaults};
 use crate::nodes::Nodes;
 use crate::waiting::{PATIENCE, until};
 
@@ -56,8 +55,8 @@ fn limit_of(what: &str) -> usize {
 /// Starts a server with the default limits.
 fn start() -> (TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = Arc::new(local_log(dir.path(), LogConfig::default()));
-    (dir, Server::of_log(log, defaults()))
+    let server = Server::of_dir(dir.path(), LogConfig::default(), defaults());
+    (dir, server)
 }
 
 impl Server {
@@ -308,8 +307,8 @@ async fn of_calls_and_bytes_in_flight_on_a_connection() {
 async fn of_the_batches_of_a_stream() {
     let (appends, mut asked) = unbounded_channel();
     let append = Box::new(move |batch, response| drop(appends.send((batch, response))));
-    let log = Fake { append, ..Fake::responding(Err(ServiceError::Closed)) };
-    let server = Server::of_log(Arc::new(log), defaults());
+    let log = FakeLog { append, ..FakeLog::rejecting(ServiceError::Closed) };
+    let server = Server::of_fake(log, defaults());
     let [n_batches, n_bytes] = limits_of("batches of one `ProduceStream`")[..] else {
         panic!("two")
     };
@@ -340,8 +339,8 @@ async fn of_the_batches_of_a_stream() {
 async fn of_what_a_stream_reads_at_a_time() {
     let (scans, mut asked) = unbounded_channel();
     let on_scan = Box::new(move |limits| _ = scans.send(limits));
-    let log = Fake { on_scan, ..Fake::responding(Err(ServiceError::Closed)) };
-    let server = Server::of_log(Arc::new(log), defaults());
+    let log = FakeLog { on_scan, ..FakeLog::rejecting(ServiceError::Closed) };
+    let server = Server::of_fake(log, defaults());
     let mut client = server.client().await;
     let mut scanned = async || match timeout(PATIENCE, asked.recv()).await {
         Ok(Some(limits)) => limits.max_bytes,

@@ -143,7 +143,7 @@ async fn readers_of_a_removed_range_learn_the_valid_one() {
             v1::ProduceRequest { record: Some(record(&"x".repeat(200))), expected_offset: None };
         client.produce(request).await.expect("appended");
     }
-    use proglog::service::{CommitLog, Offset};
+    use proglog::service::Offset;
     let lowest = server.log().await.truncate_before(Offset(9)).await.expect("truncated");
     assert!(lowest > Offset(0));
     let (_, end) = messages(&mut client, v1::ConsumeBatchRequest::default()).await;
@@ -154,7 +154,7 @@ async fn readers_of_a_removed_range_learn_the_valid_one() {
 
 #[tokio::test]
 async fn records_that_were_read_are_accepted_even_if_their_times_look_like_seconds() {
-    use proglog::service::{Batch, CommitLog, NewRecord};
+    use proglog::service::{Batch, NewRecord};
     let source = Server::start();
     let target = Server::start();
     let record = NewRecord { timestamp_us: Some(1_797_674_400), ..NewRecord::new("no clock") };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use proglog::log::LogConfig;
-use proglog::service::{CommitLog, DiskUse, DiskWatch, Offset, Watermarks};
+use proglog::service::{DiskUse, DiskWatch, Offset, Watermarks};
 use proglog::wire::v1;
 use tonic::Code;
 use tonic_health::pb::HealthCheckRequest;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::{StreamExt, stream};
 use hyper::Uri;
 use proglog::log::LogConfig;
-use proglog::service::{LocalLog, ProgressNote, StartingLog};
+use proglog::service::LogRegistry;
 use proglog::wire::v1;
 use proglog::wire::v1::log_client::LogClient;
 use tonic::Code;
@@ -19,7 +19,7 @@ use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
 use crate::grpc::support::{Server, produce, within_patience};
-use crate::in_process::{self, defaults, local_log};
+use crate::in_process::{self, defaults, open_logs};
 
 fn asking(service: &str) -> HealthCheckRequest {
     HealthCheckRequest { service: service.to_owned() }
@@ -122,9 +122,8 @@ async fn an_unknown_method_is_unimplemented() {
 #[tokio::test]
 async fn health_and_calls_wait_for_a_log_that_is_being_recovered() {
     let dir = tempfile::tempdir().expect("a directory");
-    let config = LogConfig::default();
-    let log = Arc::new(StartingLog::<LocalLog>::new(&config, ProgressNote::default()));
-    let server = in_process::Server::of_log(Arc::clone(&log), defaults());
+    let registry = Arc::new(LogRegistry::default());
+    let server = in_process::Server::of_registry(Arc::clone(&registry), defaults());
     let channel = server.endpoint().connect().await.expect("connected");
     let mut health = HealthClient::new(channel.clone());
     let mut watching = health.watch(asking("")).await.expect("watching").into_inner();
@@ -136,7 +135,7 @@ async fn health_and_calls_wait_for_a_log_that_is_being_recovered() {
     let request = v1::ConsumeBatchRequest { offset: 7, ..v1::ConsumeBatchRequest::default() };
     let rejected = client.consume_batch(request).await.expect_err("it isn't open");
     assert_eq!(rejected.code(), Code::Unavailable, "{rejected}");
-    assert!(log.open(local_log(dir.path(), config)).is_ok(), "it is the first");
+    open_logs(dir.path(), LogConfig::default()).offer(&registry);
     assert_eq!(next().await, ServingStatus::Serving);
     let appended = client.produce(produce("value")).await.expect("appended").into_inner();
     assert_eq!(appended.offset, 0);

@@ -1,7 +1,7 @@
 //! `ProduceStream` and `ConsumeStream`: single records in both directions.
 
 use futures_util::{StreamExt, stream};
-use proglog::service::{CommitLog, Offset};
+use proglog::service::Offset;
 use proglog::wire::v1;
 use tonic::{Code, Status};
 

@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use proglog::log::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogName};
 use proglog::server::ServerConfig;
-use proglog::service::CommitLog;
+use proglog::service::LogHandle;
 use proglog::wire::v1;
 use proglog::wire::v1::log_client::LogClient;
 use tempfile::TempDir;
@@ -52,7 +52,7 @@ impl Server {
     }
 
     /// Returns the default log.
-    pub(crate) async fn log(&self) -> impl CommitLog + use<> {
+    pub(crate) async fn log(&self) -> LogHandle {
         self.logs().get(&LogName::default(), None).await.expect("the default log")
     }
 

@@ -4,7 +4,7 @@ use proglog::log::{LogConfig, LogError};
 use proglog::service::{Offset, ServiceError};
 use serde_json::json;
 
-use crate::http::support::{BYTES, Fake, JSON, NDJSON, Response, Server, defaults, request};
+use crate::http::support::{BYTES, FakeLog, JSON, NDJSON, Response, Server, defaults, request};
 
 pub(crate) fn started() -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");
@@ -232,7 +232,7 @@ fn a_log_that_takes_nothing_says_why_and_when_to_come_back() {
             None,
         ),
     ] {
-        let server = Server::over(Fake::responding(Err(error)), defaults());
+        let server = Server::over(FakeLog::rejecting(error), defaults());
         let response = server.send("POST", "/v1/records", "x");
         response.problem(status, code);
         assert_eq!(response.header("retry-after"), retry_after, "{code}");

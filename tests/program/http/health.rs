@@ -1,42 +1,25 @@
 //! `/livez` and `/readyz`.
 
+use std::io::ErrorKind;
+use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
-use proglog::log::{CorruptReason, Corruption, LogError, Position};
-use proglog::service::{Offset, Record, ServiceError};
+use proglog::log::{Log, LogConfig};
+use proglog::service::{DiskUse, DiskWatch, LocalLogSet, Watermarks};
 
-use crate::http::support::{Fake, Server, defaults, produce_body};
+use crate::disk_call::Call;
+use crate::http::support::{Server, defaults, produce_body};
+use crate::in_process::{self, ANY_PORT, listen_at};
+use crate::memory_disk::MemoryDisk;
 
-/// Creates a log that serves reads, and rejects appends for this reason.
-fn read_only(reason: ServiceError) -> Fake {
-    let read = |offset| {
-        Ok(Record {
-            offset,
-            value: "kept".into(),
-            key: None,
-            headers: Vec::new(),
-            timestamp_us: None,
-            term: 0,
-            record_type: 0,
-        })
-    };
-    Fake { read, refusal: Some(reason.clone()), ..Fake::responding(Err(reason)) }
-}
-
-fn damaged() -> LogError {
-    let first = Corruption {
-        segment: Offset(0),
-        offset: Offset(3),
-        position: Position(99),
-        reason: CorruptReason::Zeros,
-        path: "0.store".into(),
-    };
-    LogError::Damaged { dir: "data".into(), n_findings: 1, first: Box::new(first) }
-}
-
-fn disk_full() -> LogError {
-    let source = Arc::new(std::io::Error::from(std::io::ErrorKind::StorageFull));
-    LogError::DiskFull { action: "write to", path: "0.store".into(), source }
+/// Checks a server whose first record is intact, and whose log rejects appends for this reason.
+#[track_caller]
+fn assert_alive_but_not_ready(server: &Server, status: u16, code: &str) {
+    assert_eq!(server.send("GET", "/livez", "").status, 200);
+    server.send("GET", "/readyz", "").problem(503, code);
+    server.send("POST", "/", produce_body("QQ==")).problem(status, code);
+    assert_eq!(server.consume(0).status, 200, "reads continue");
 }
 
 #[test]
@@ -55,21 +38,50 @@ fn a_log_that_takes_appends_is_ready() {
 }
 
 #[test]
-fn a_log_that_rejects_appends_is_alive_but_not_ready() {
-    let failed = LogError::Failed { cause: Box::new(LogError::Closed) };
-    let full = LogError::Failed { cause: Box::new(disk_full()) };
-    let nearly_full = ServiceError::DiskNearlyFull { used_percent: 97, low_percent: 90 };
-    for (refusal, status, code) in [
-        (damaged().into(), 503, "damaged"),
-        (failed.into(), 503, "failed"),
-        (full.into(), 507, "disk_full"),
-        (nearly_full, 507, "disk_nearly_full"),
-    ] {
-        let server = Server::over(read_only(refusal), defaults());
-        assert_eq!(server.send("GET", "/livez", "").status, 200);
-        server.send("GET", "/readyz", "").problem(503, code);
-        server.send("POST", "/", produce_body("QQ==")).problem(status, code);
-        assert_eq!(server.consume(0).status, 200, "reads continue");
-        server.stop();
+fn a_damaged_log_is_alive_but_not_ready() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = Log::open_default(dir.path()).expect("a log");
+    for value in ["first", "second", "third"] {
+        log.append_value(value).expect("an append");
+        log.seal().expect("a new segment");
     }
+    log.close().expect("closed");
+    drop(log);
+    for name in ["1.store", "1.index"] {
+        std::fs::remove_file(dir.path().join(name)).expect("a file");
+    }
+    assert_alive_but_not_ready(&Server::of_dir(dir.path()), 503, "damaged");
+}
+
+#[test]
+fn a_log_on_a_failing_or_full_disk_is_alive_but_not_ready() {
+    for (failing, error, status, code) in [
+        (Call::Sync, ErrorKind::Other, 503, "failed"),
+        (Call::Write, ErrorKind::StorageFull, 507, "disk_full"),
+    ] {
+        let disk = MemoryDisk::new(false);
+        let log = Log::open_on(Arc::new(disk.clone()), Path::new("/log"), LogConfig::default());
+        let logs = LocalLogSet::start(log.expect("a log"), <_>::default(), None).expect("threads");
+        let server =
+            Server::start(|| in_process::Server::of_logs(logs, defaults(), listen_at(ANY_PORT)));
+        server.produce("QQ==");
+        disk.intercept(move |call, _| if call == failing { Err(error.into()) } else { Ok(()) });
+        assert_ne!(server.send("POST", "/", produce_body("QQ==")).status, 200, "{code}");
+        assert_alive_but_not_ready(&server, status, code);
+    }
+}
+
+#[test]
+fn a_log_on_a_nearly_full_disk_is_alive_but_not_ready() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let server = Server::of_dir(dir.path());
+    server.produce("QQ==");
+    let watch = DiskWatch {
+        gauge: Box::new(|| Ok(DiskUse { used_bytes: 97, available_bytes: 3, size_bytes: 100 })),
+        watermarks: Watermarks::new(95, 90).ok(),
+        pause: Duration::from_secs(1),
+    };
+    server.logs().watch_disk(watch).expect("a thread");
+    assert_alive_but_not_ready(&server, 507, "disk_nearly_full");
+    server.stop();
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
 
-use crate::http::support::{Fake, NDJSON, Server, defaults, produce_body, request};
+use crate::http::gate::gated_log;
+use crate::http::support::{NDJSON, Server, defaults, produce_body, request};
 use crate::waiting::{PATIENCE, poll_until};
 
 const SOON: Duration = Duration::from_secs(1);
@@ -263,7 +264,7 @@ fn a_body_over_the_limit_is_rejected_however_it_comes() {
 
 #[test]
 fn bodies_hold_no_more_memory_together_than_allowed() {
-    let (log, gate) = Fake::gated();
+    let (log, gate) = gated_log();
     let config = ServerConfig { max_body_bytes: 1000, max_bodies_bytes: 1000, ..defaults() };
     let server = Server::over(log, config);
     let (responded, responses) = mpsc::channel();
@@ -289,7 +290,7 @@ fn bodies_hold_no_more_memory_together_than_allowed() {
 
 #[test]
 fn records_of_version_1_share_the_memory_for_bodies() {
-    let (log, gate) = Fake::gated();
+    let (log, gate) = gated_log();
     let config = ServerConfig { max_body_bytes: 1000, max_bodies_bytes: 1000, ..defaults() };
     let server = Server::over(log, config);
     let (responded, responses) = mpsc::channel();

@@ -7,7 +7,7 @@ use flate2::write::GzEncoder;
 
 use proglog::service::ServiceError;
 
-use crate::http::support::{BYTES, Fake, JSON, NDJSON, Response, Server, defaults};
+use crate::http::support::{BYTES, FakeLog, JSON, NDJSON, Response, Server, defaults};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -189,7 +189,7 @@ fn an_event_without_a_split_is_rejected_with_a_hint() {
 #[test]
 fn transient_errors_get_a_status_that_shippers_retry() {
     let nearly_full = ServiceError::DiskNearlyFull { used_percent: 97, low_percent: 90 };
-    let server = Server::over(Fake::responding(Err(nearly_full)), defaults());
+    let server = Server::over(FakeLog::rejecting(nearly_full), defaults());
     let response = post(&server, "lines", "text/plain", "a");
     response.problem(503, "disk_nearly_full");
     assert_eq!(response.header("retry-after"), Some("5"));

@@ -40,6 +40,7 @@ mod cors;
 mod damage;
 mod follow;
 mod foreign_pages;
+mod gate;
 mod health;
 mod kill;
 mod limits;

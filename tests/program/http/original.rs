@@ -7,7 +7,7 @@ use std::thread;
 use proglog::log::LogConfig;
 use proglog::service::{Offset, ServiceError};
 
-use crate::http::support::{Fake, Server, defaults, produce_body};
+use crate::http::support::{FakeLog, Server, defaults, produce_body};
 
 #[test]
 fn an_offset_past_the_end_is_rejected_with_the_range() {
@@ -104,12 +104,12 @@ fn a_record_over_the_limit_is_rejected_and_one_at_the_limit_is_not() {
 }
 
 /// Creates a log with a lost record, which panics at all other reads and is too busy for appends.
-fn broken() -> Fake {
-    let read = |offset| match offset {
+fn broken() -> FakeLog {
+    let before_read = |offset| match offset {
         Offset(0) => Err(ServiceError::Lost { offset }),
         _ => panic!("on purpose"),
     };
-    Fake { read, ..Fake::responding(Err(ServiceError::Busy { waiting_bytes: 5 })) }
+    FakeLog { before_read, ..FakeLog::rejecting(ServiceError::Busy { waiting_bytes: 5 }) }
 }
 
 #[test]

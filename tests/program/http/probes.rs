@@ -7,9 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use std::{iter, thread};
 
-use proglog::log::LogConfig;
 use proglog::server::{self, Server};
-use proglog::service::{LocalLog, ProgressNote, StartingLog};
 use rustix::process::Signal;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
@@ -109,13 +107,12 @@ fn probes_are_served_until_the_server_has_stopped() {
 
 #[test]
 fn probes_are_served_during_recovery_also_under_load() {
-    let log = StartingLog::<LocalLog>::new(&LogConfig::default(), ProgressNote::default());
     let runtime = Runtime::new().expect("a runtime");
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
     let port = listener.local_addr().expect("an address");
     let (_trigger, shutdown) = server::shutdown();
     let (end, ended) = server::shutdown();
-    let server = Server::new(Arc::new(log), defaults());
+    let server = Server::new(Arc::default(), defaults());
     let serving = runtime.spawn(server.run_probes(listener, shutdown, ended));
     let started = Instant::now();
     let mut client = Client::connect(port);

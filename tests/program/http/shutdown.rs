@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use proglog::server::ServerConfig;
 
-use crate::http::support::{Client, Fake, Server, defaults, produce_body};
+use crate::http::gate::gated_log;
+use crate::http::support::{Client, Server, defaults, produce_body};
 
 /// Starts an append up to its body, which the server then waits for.
 fn start_append(server: &Server, body: &str) -> Client {
@@ -60,7 +61,7 @@ fn idle_connections_do_not_hold_a_stop_up() {
 #[test]
 fn what_outlasts_the_grace_period_is_dropped() {
     let config = ServerConfig { grace: Duration::from_millis(100), ..defaults() };
-    let server = Server::over(Fake::gated().0, config);
+    let server = Server::over(gated_log().0, config);
     let body = produce_body("QQ==");
     let mut client = start_append(&server, &body);
     client.write(&body);

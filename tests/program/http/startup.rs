@@ -4,14 +4,12 @@ use std::sync::Arc;
 
 use proglog::log::{LogConfig, LogError};
 use proglog::service::{
-    CommitLog, LocalLog, Offset, ProgressNote, RecoveryProgress, ServiceError, StartingLog,
-    observer,
+    LogRegistry, Offset, ProgressNote, RecoveryProgress, ServiceError, observer,
 };
 use proglog::telemetry::Metrics;
 
-use crate::fake_log::Fake;
-use crate::http::support::{EVENTS, Server, defaults, produce_body, request_with};
-use crate::in_process::local_log;
+use crate::http::support::{EVENTS, FakeLog, Server, defaults, produce_body, request_with};
+use crate::in_process::open_logs;
 
 const REQUESTS: [(&str, &str); 6] = [
     ("GET", "/v1/log"),
@@ -26,8 +24,7 @@ const REQUESTS: [(&str, &str); 6] = [
 fn requests_for_the_log_are_rejected_with_the_progress_of_its_recovery() {
     let progress = ProgressNote::default();
     let recovery = observer(&Arc::new(Metrics::new()), progress.clone());
-    let log = StartingLog::<LocalLog>::new(&LogConfig::default(), progress);
-    let server = Server::over(log, defaults());
+    let server = Server::of_registry(&Arc::new(LogRegistry::starting(progress, false)));
     recovery.recovering(&RecoveryProgress {
         n_examined: 4,
         n_segments: 5,
@@ -54,16 +51,16 @@ fn requests_for_the_log_are_rejected_with_the_progress_of_its_recovery() {
 #[test]
 fn once_the_log_is_open_it_is_asked_on_the_same_connection() {
     let dir = tempfile::tempdir().expect("a directory");
-    let config = LogConfig::default();
-    let log = Arc::new(StartingLog::<LocalLog>::new(&config, ProgressNote::default()));
-    let server = Server::over_shared(Arc::clone(&log), defaults());
+    let registry = Arc::default();
+    let server = Server::of_registry(&registry);
     let mut client = server.connect();
     client.send("GET", "/startupz", "").problem(503, "starting");
-    assert!(log.open(local_log(dir.path(), config)).is_ok(), "it is the first");
+    let logs = open_logs(dir.path(), LogConfig::default());
+    logs.offer(&registry);
     assert_eq!(client.send("GET", "/startupz", "").status, 200);
     let response = client.send("POST", "/", produce_body("QQ=="));
     assert_eq!(response.status, 200, "{}", response.text());
-    assert_eq!(log.info().next, Offset(1));
+    assert_eq!(logs.log().info().next, Offset(1));
     drop(client);
     server.stop();
 }
@@ -71,9 +68,8 @@ fn once_the_log_is_open_it_is_asked_on_the_same_connection() {
 #[test]
 fn an_event_stream_waits_for_the_log_and_then_continues() {
     let dir = tempfile::tempdir().expect("a directory");
-    let config = LogConfig::default();
-    let log = Arc::new(StartingLog::<LocalLog>::new(&config, ProgressNote::default()));
-    let server = Server::over_shared(Arc::clone(&log), defaults());
+    let registry = Arc::default();
+    let server = Server::of_registry(&registry);
     let follow = |query: &str| {
         let mut client = server.connect();
         let path = format!("/v1/records{query}");
@@ -84,7 +80,8 @@ fn an_event_stream_waits_for_the_log_and_then_continues() {
     };
     let mut all = follow("");
     let mut beyond = follow("?offset=7");
-    assert!(log.open(local_log(dir.path(), config)).is_ok(), "it is the first");
+    let logs = open_logs(dir.path(), LogConfig::default());
+    logs.offer(&registry);
     let place = all.try_chunk().expect("a chunk").expect("it continues");
     assert_eq!(place, b"id: -1\n\n", "where it stands");
     server.append_lines("{\"text\":\"first\"}");
@@ -96,11 +93,11 @@ fn an_event_stream_waits_for_the_log_and_then_continues() {
 
 #[test]
 fn an_event_stream_begins_without_a_leader_so_that_browsers_come_back() {
-    for (read, code) in [
+    for (before_read, code) in [
         ((|_| Err(ServiceError::Failed(LogError::NoLeader))) as fn(_) -> _, "no_leader"),
         (|_| Err(ServiceError::Failed(LogError::CatchingUp)), "catching_up"),
     ] {
-        let log = Fake { read, ..Fake::responding(Err(ServiceError::Closed)) };
+        let log = FakeLog { before_read, ..FakeLog::rejecting(ServiceError::Closed) };
         let server = Server::over(log, defaults());
         let mut client = server.connect();
         client.write(request_with("GET", "/v1/records", &[("Accept", EVENTS)], b""));
@@ -115,8 +112,7 @@ fn an_event_stream_begins_without_a_leader_so_that_browsers_come_back() {
 
 #[test]
 fn an_event_stream_that_waits_for_the_log_ends_with_the_server() {
-    let log = StartingLog::<LocalLog>::new(&LogConfig::default(), ProgressNote::default());
-    let server = Server::over(log, defaults());
+    let server = Server::of_registry(&Arc::default());
     let mut client = server.connect();
     client.write(request_with("GET", "/v1/records", &[("Accept", EVENTS)], b""));
     assert_eq!(client.try_head().expect("a response").status, 200);

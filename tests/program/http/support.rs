@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
-use proglog::service::CommitLog;
+use proglog::service::LogRegistry;
+pub(crate) use proglog::testing::FakeLog;
 use tokio::runtime::Runtime;
 
-pub(crate) use crate::fake_log::Fake;
 pub(crate) use crate::http::client::{Client, Response, request, request_with};
 use crate::in_process;
 pub(crate) use crate::in_process::defaults;
@@ -44,17 +44,17 @@ impl Server {
         Server::start(|| in_process::Server::of_dir(dir, log, config))
     }
 
-    /// Serves a single log, such as a fake one.
-    pub(crate) fn over(log: impl CommitLog, config: ServerConfig) -> Server {
-        Server::over_shared(Arc::new(log), config)
+    /// Serves a fake default log.
+    pub(crate) fn over(log: FakeLog, config: ServerConfig) -> Server {
+        Server::start(|| in_process::Server::of_fake(log, config))
     }
 
-    /// Serves a log that the test keeps using.
-    pub(crate) fn over_shared(log: Arc<impl CommitLog>, config: ServerConfig) -> Server {
-        Server::start(|| in_process::Server::of_log(log, config))
+    /// Serves a registry that gets its logs later, or never.
+    pub(crate) fn of_registry(registry: &Arc<LogRegistry>) -> Server {
+        Server::start(|| in_process::Server::of_registry(Arc::clone(registry), defaults()))
     }
 
-    fn start(serve: impl FnOnce() -> in_process::Server) -> Server {
+    pub(crate) fn start(serve: impl FnOnce() -> in_process::Server) -> Server {
         let runtime = Runtime::new().expect("a runtime");
         Server { running: runtime.block_on(async { serve() }), runtime }
     }

@@ -13,7 +13,7 @@ use proglog::security::{
     Verifier,
 };
 use proglog::server::{Protection, ServerConfig};
-use proglog::service::{Batch, CommitLog, LocalLog, NewRecord};
+use proglog::service::{Batch, LogHandle, NewRecord};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -30,7 +30,7 @@ use tonic::{Code, Request, Status};
 use tower::ServiceExt;
 
 use crate::callers::{AUDIENCE, Callers, write};
-use crate::in_process::{self, defaults, local_log};
+use crate::in_process::{self, defaults};
 use crate::raw::Raw;
 use crate::waiting::{PATIENCE, SHORT_PATIENCE};
 
@@ -51,7 +51,7 @@ pub(crate) fn basic(name: &str, password: &str) -> String {
 pub(crate) struct Server {
     pub(crate) running: in_process::Server,
     pub(crate) protection: Protection,
-    pub(crate) log: Arc<LocalLog>,
+    pub(crate) log: LogHandle,
     users_file: PathBuf,
     _dir: TempDir,
 }
@@ -84,10 +84,10 @@ impl Server {
         }
         let protection = Protection { tls: Some(Arc::new(tls)), guard: Some(Arc::new(guard)) };
         let dir = tempfile::tempdir().expect("a directory");
-        let log = Arc::new(local_log(dir.path(), LogConfig::default()));
-        log.append(Batch::of(NewRecord::new("first"))).await.expect("appended");
         let config = ServerConfig { protection: protection.clone(), ..defaults() };
-        let running = in_process::Server::of_log(Arc::clone(&log), config);
+        let running = in_process::Server::of_dir(dir.path(), LogConfig::default(), config);
+        let log = running.logs().log();
+        log.append(Batch::of(NewRecord::new("first"))).await.expect("appended");
         Server { running, protection, log, users_file, _dir: dir }
     }
 

@@ -2,7 +2,7 @@
 
 use proglog::client::{Client, ClientConfig, RecordsOptions, RetryConfig, Token};
 use proglog::security::Reload;
-use proglog::service::{Batch, CommitLog, NewRecord, Offset};
+use proglog::service::{Batch, NewRecord, Offset};
 use proglog::wire::v1;
 use tokio::time::timeout;
 

@@ -8,7 +8,9 @@ use std::time::SystemTime;
 
 use proglog::log::{CatalogReader, CursorUpdate, Log, LogConfig, Offset};
 use proglog::server::{self, ServerConfig};
-use proglog::service::{self, DiskUse, LocalLogSet, LocalLogSetConfig, ProgressNote, Watermarks};
+use proglog::service::{
+    self, DiskUse, LocalLogSet, LocalLogSetConfig, LogRegistry, ProgressNote, Watermarks,
+};
 use proglog::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
 use proglog::wire::v1::log_client::LogClient;
 use proglog::wire::v1::{ConsumeRequest, ProduceRequest, Record};
@@ -40,14 +42,14 @@ pub(crate) fn start() -> (TempDir, Server) {
     create_packed_log(&dir.path().join("log"));
     let log = Log::open(&dir.path().join("log"), config).expect("a log");
     let log = LocalLogSet::start(log, LocalLogSetConfig::default(), Some(&metrics));
-    let logs = Arc::new(log.expect("storage threads"));
+    let logs = LogRegistry::of(log.expect("storage threads").log());
     let reader = CatalogReader::open(&dir.path().join("log")).expect("a reader");
     let catalog = reader.load().expect("a catalog");
     let default = catalog.logs().next().expect("the default log");
     reader.set_cursor(default, CursorUpdate::new("c", Offset(0))).expect("a cursor");
     run(&dir.path().join("log"), "groups reset g --topic @default --to end --yes");
     run(&dir.path().join("log"), "cursors set c 0 --log packed");
-    let server = server::Server::for_logs(logs, ServerConfig::for_records_of(1 << 20));
+    let server = server::Server::new(logs, ServerConfig::for_records_of(1 << 20));
     (dir, Server::start(server.with_metrics(metrics), listen_at(ANY_PORT)))
 }
 

@@ -1,9 +1,11 @@
 //! What a cluster with a healthy bucket has to do: continue its backup, and serve all records through every node.
 
-use proglog::cluster::ClusterLogSet;
+use std::sync::Arc;
+
+use proglog::cluster::Node;
 use proglog::cluster::simulation::{first_local, flush_bucket};
 use proglog::log::{LogError, LogName};
-use proglog::service::{CommitLog, ServiceError};
+use proglog::service::ServiceError;
 
 use crate::cluster::Cluster;
 use crate::reading::{Content, read_from};
@@ -20,11 +22,11 @@ pub(super) fn is_fenced(error: &ServiceError) -> bool {
 
 /// Reads a log from its start. Also returns how many of the records were evicted before the read began.
 pub(super) async fn read_whole(
-    logs: ClusterLogSet,
+    logs: Arc<Node>,
     name: LogName,
 ) -> Result<(Content, usize), ServiceError> {
     let log = logs.get(&name, None).await?;
-    let first_local = first_local(&logs, log.id()).unwrap_or_default();
+    let first_local = first_local(&logs, log.id).unwrap_or_default();
     let content = read_from(&log, log.info().lowest).await?;
     let n_cold = content.records.range(..first_local.0).count();
     Ok((content, n_cold))
@@ -45,7 +47,7 @@ impl Cluster {
     /// The offset of the first record of a log that a node has on its disk.
     pub(super) fn first_local(&mut self, node: &'static str, log: LogName) -> u64 {
         self.call_until_ok(node, "STANDSTILL", async move |logs| {
-            let id = logs.get(&log, None).await?.id();
+            let id = logs.get(&log, None).await?.id;
             Ok(first_local(&logs, id).expect("a log").0)
         })
     }

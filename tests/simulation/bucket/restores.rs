@@ -10,7 +10,7 @@ use std::time::Duration;
 use proglog::cluster::simulation::{Machine, flush_bucket, restore, start_node_with_bucket};
 use proglog::cluster::{NodeConfig, Seeds};
 use proglog::log::{CatalogReader, LogEntry, LogError, LogName};
-use proglog::service::{Batch, CommitLog, NewRecord};
+use proglog::service::{Batch, NewRecord};
 use turmoil::net::TcpListener;
 
 use super::checks::{is_fenced, name_of, read_whole};
@@ -52,7 +52,7 @@ async fn run_clone(disk: MemoryDisk, world: World) -> turmoil::Result {
     let config = NodeConfig { seeds: Seeds::Join(Vec::new()), ..server::config(CLONE, &[]) };
     let bucket = world.state().backup.as_ref().expect("a bucket").bucket.clone();
     let node = start_node_with_bucket(listener, |it| it, config, (bucket, CLONE_KEEP)).await?;
-    serve_calls(CLONE, node.logs(), world).await;
+    serve_calls(CLONE, Arc::new(node), world).await;
     Ok(())
 }
 

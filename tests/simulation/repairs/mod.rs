@@ -14,7 +14,7 @@ use std::time::Duration;
 use proglog::cluster::simulation::{pack, read_own_copy, repair};
 use proglog::log::fs::{Access, FileSystem};
 use proglog::log::{Header, LogId, LogName, LogSettings, PackOptions};
-use proglog::service::{Batch, CommitLog, NewRecord, Offset};
+use proglog::service::{Batch, NewRecord, Offset};
 
 use self::oracle::{History, OwnCopy, Update};
 use crate::cases::THREE;
@@ -54,7 +54,7 @@ impl Scene {
         self.id = self.cluster.call_until_ok(leader, "STANDSTILL: no log", async move |logs| {
             // An earlier attempt may have created it.
             let _ = logs.create(&name, settings).await;
-            logs.get(&name, None).await.map(|log| log.id())
+            logs.get(&name, None).await.map(|log| log.id)
         });
         let followers = Vec::from_iter(THREE.into_iter().filter(|node| *node != leader));
         [followers[0], leader, followers[1]]

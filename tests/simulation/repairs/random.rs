@@ -5,7 +5,7 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::Duration;
 
 use proglog::log::{LogName, LogSettings, PackOptions};
-use proglog::service::{Batch, CommitLog, NewRecord, Offset};
+use proglog::service::{Batch, NewRecord, Offset};
 
 use super::stopped::Harm;
 use super::{Node, Scene};

@@ -2,13 +2,14 @@
 
 use std::path::Path;
 use std::slice;
+use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::ClusterLogSet;
+use proglog::cluster::Node;
 use proglog::cluster::simulation::pack;
 use proglog::log::fs::{Access, FileSystem};
 use proglog::log::{CursorUpdate, LogId, LogSettings, Offset, PackOptions};
-use proglog::service::{Batch, CommitLog};
+use proglog::service::Batch;
 
 use super::{Node, Scene, to_record};
 use crate::cases::{THREE, run};
@@ -240,7 +241,7 @@ pub(crate) fn lost_packs(seed: u64) -> Outcome {
     let mut update = CursorUpdate::new("reader", Offset(0));
     update.hold = Some(true);
     let updates = vec![(scene.name.clone(), None, update)];
-    let set = async move |logs: ClusterLogSet| logs.set_cursors(updates.clone()).await;
+    let set = async move |logs: Arc<Node>| logs.set_cursors(updates.clone()).await;
     scene.cluster.call_until_ok(leader, "STANDSTILL: no cursor", set);
     let store = scene.store(hurt, 0);
     scene.restart_with(&[hurt], |disk| Harm::Delete.apply(disk, &store));

@@ -14,7 +14,6 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use futures_util::future::join_all;
 use proglog::cluster::simulation::writes_counts;
 use proglog::log::LogName;
-use proglog::service::CommitLog;
 
 use self::oracle::{Acknowledged, Oracle};
 use self::topics::Kind;

@@ -10,7 +10,6 @@ use super::interface::{Exposure, Interface};
 use crate::cli::reporting::failure::Failure;
 use crate::server::kafka::Endpoint;
 use crate::server::{Listeners, Server, reachable};
-use crate::service::CommitLog;
 
 /// The addresses.
 #[derive(Args, Clone, Debug)]
@@ -123,11 +122,11 @@ impl ListenArgs {
 
     /// Has the server tell clients the addresses that were given for that, and serve the console unless it is off.
     /// `external_grpc` is the listener for clients outside.
-    pub(super) fn advertise<L: CommitLog>(
+    pub(super) fn advertise(
         &self,
-        mut server: Server<L>,
+        mut server: Server,
         external_grpc: Option<TcpListener>,
-    ) -> Server<L> {
+    ) -> Server {
         if let Some(address) = &self.advertise_http {
             server = server.advertise_http(address);
         }

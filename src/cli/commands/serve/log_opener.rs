@@ -29,7 +29,7 @@ pub(super) enum LogOpener {
 impl LogOpener {
     pub(super) async fn run(self) -> anyhow::Result<Opened> {
         match self {
-            LogOpener::Local(opener) => Ok(Opened::Local(Arc::new(opener.run().await?))),
+            LogOpener::Local(opener) => Ok(Opened::Local(opener.run().await?)),
             LogOpener::Cluster(opener) => Ok(Opened::Cluster(opener.run().await?)),
         }
     }
@@ -37,22 +37,22 @@ impl LogOpener {
 
 /// The open logs or cluster node, which must be closed when the server stops.
 pub(super) enum Opened {
-    Local(Arc<LocalLogSet>),
+    Local(LocalLogSet),
     Cluster(Node),
 }
 
 impl Opened {
-    pub(super) fn service(&self) -> Logs {
+    pub(super) fn logs(&self) -> &Logs {
         match self {
-            Opened::Local(set) => set.service(),
-            Opened::Cluster(node) => node.logs().service(),
+            Opened::Local(set) => set.logs(),
+            Opened::Cluster(node) => node.logs(),
         }
     }
 
     pub(super) fn offer(&self, logs: &LogRegistry) {
         match self {
             Opened::Local(set) => set.offer(logs),
-            Opened::Cluster(node) => logs.open_all(node.log(), node.logs().service()),
+            Opened::Cluster(node) => logs.open(node.log()),
         }
     }
 
@@ -68,7 +68,7 @@ impl Opened {
     pub(super) async fn close(&self) -> Result<(), ServiceError> {
         match self {
             Opened::Local(set) => set.close().await,
-            Opened::Cluster(node) => node.log().close().await,
+            Opened::Cluster(node) => node.close().await,
         }
     }
 }
@@ -94,10 +94,10 @@ impl ClusterOpener {
         let dir = self.config.dir.clone();
         let started = Node::start_on(self.listener, self.config, self.limits, self.parts, metrics);
         let node = started.await.map_err(|error| failed_start(&error, &dir))?;
-        let packed = node.log().pack(self.packing);
+        let packed = node.pack(self.packing);
         packed.map_err(|error| failed("start the thread for packing", &error))?;
         // Retention comes second, since it has to know which logs are compressed.
-        let retained = node.log().retain(self.retention);
+        let retained = node.retain(self.retention);
         retained.map_err(|error| failed("start the thread for retention", &error))?;
         Ok(node)
     }

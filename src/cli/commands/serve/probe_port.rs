@@ -4,7 +4,6 @@ use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
 use crate::server::{self, Server, Shutdown, ShutdownTrigger};
-use crate::service::CommitLog;
 
 /// The port, while it is open. Dropping it closes it, too.
 pub(super) struct ProbePort {
@@ -14,11 +13,7 @@ pub(super) struct ProbePort {
 
 impl ProbePort {
     /// Starts serving on `listener`. `/readyz` fails once `shutdown` is requested.
-    pub(super) fn start<L: CommitLog>(
-        server: Server<L>,
-        listener: TcpListener,
-        shutdown: Shutdown,
-    ) -> ProbePort {
+    pub(super) fn start(server: Server, listener: TcpListener, shutdown: Shutdown) -> ProbePort {
         let (trigger, end) = server::shutdown();
         let serving = tokio::spawn(server.run_probes(listener, shutdown, end));
         ProbePort { end: trigger, serving }

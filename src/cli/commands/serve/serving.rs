@@ -9,7 +9,6 @@ use tokio::time::sleep;
 use super::log_opener::Opened;
 use super::service_manager::Notifier;
 use crate::server::{self, Listeners, Server, Shutdown, ShutdownTrigger};
-use crate::service::LocalLog;
 
 /// The time to hand over, and to sync and close the log, which the service manager is asked to allow beyond the
 /// grace period.
@@ -28,11 +27,7 @@ pub(super) struct Serving {
 }
 
 impl Serving {
-    pub(super) fn start(
-        server: Server<LocalLog>,
-        listeners: Listeners,
-        has_kafka: bool,
-    ) -> Serving {
+    pub(super) fn start(server: Server, listeners: Listeners, has_kafka: bool) -> Serving {
         let (drain, draining) = server::shutdown();
         Serving { task: tokio::spawn(server.run(listeners, draining)), drain, has_kafka }
     }

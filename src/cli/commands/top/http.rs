@@ -330,9 +330,8 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::log::LogConfig;
-    use crate::server::{Listeners, ServerConfig, run, shutdown};
-    use crate::service::{LocalLog, ProgressNote, StartingLog};
+    use crate::server::{Listeners, Server, ServerConfig, shutdown};
+    use crate::service::LogRegistry;
 
     #[test]
     fn a_log_that_is_being_opened_differs_from_no_log() {
@@ -341,11 +340,10 @@ mod tests {
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0"));
         let listener = listener.expect("a port");
         let address = listener.local_addr().expect("an address").to_string();
-        let log: StartingLog<LocalLog> =
-            StartingLog::new(&LogConfig::default(), ProgressNote::default());
         let listeners = Listeners { http: Some(listener), grpc: None };
         let config = ServerConfig::for_records_of(1000);
-        let served = runtime.spawn(run(listeners, Arc::new(log), config, shutdown));
+        let served = runtime
+            .spawn(Server::new(Arc::new(LogRegistry::default()), config).run(listeners, shutdown));
         let mut source =
             HttpSource::new(&address, &Scope::Unnamed, &ClientConfig::default()).expect("a source");
         let failure = source.sample().expect_err("there is nothing to see");

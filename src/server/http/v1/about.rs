@@ -98,12 +98,10 @@ impl From<ServiceError> for Refusal {
 }
 
 async fn settings_and_savings(context: &Context, id: LogId) -> Result<LogSummary, ServiceError> {
-    let logs = context.app.logs.set();
+    let logs = context.app.logs.set()?;
     if !context.name().is_default() {
-        return logs?.describe(context.name(), Some(id)).await;
+        return logs.describe(context.name(), Some(id)).await;
     }
-    // A program that embeds the server may offer only one log.
-    let Ok(logs) = logs else { return Ok(LogSummary::default()) };
     Ok(LogSummary { saved_bytes: logs.saved_in_default_log().await?, ..LogSummary::default() })
 }
 
@@ -125,7 +123,7 @@ async fn settings_and_savings(context: &Context, id: LogId) -> Result<LogSummary
 pub(super) async fn about(context: Context, request: Request) -> Result<Response, Problem> {
     let allowed = Query::of(&request, &[ALLOW_UNCONFIRMED])?.get(ALLOW_UNCONFIRMED, truth)?;
     let log = context.log().await?;
-    let unconfirmed = allowed == Some(true) && log.is_replicated();
+    let unconfirmed = allowed == Some(true) && context.app.logs.is_replicated();
     if !unconfirmed {
         log.latest_info().await?;
     }
@@ -156,7 +154,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         durability: info.durability.as_str(),
         checksums: details.ends.checksums.map(Checksums::as_str),
         damaged: details.n_damaged,
-        role: log.cluster().map_or("standalone", |cluster| cluster.role().as_str()),
+        role: context.app.logs.cluster().map_or("standalone", |cluster| cluster.role().as_str()),
         max_record_bytes: info.max_record_bytes,
         refusal: info.refusal.map(Refusal::from),
         unconfirmed,

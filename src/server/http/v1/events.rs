@@ -252,7 +252,7 @@ fn events(
 mod tests {
     use crate::log::{Log, LogConfig};
     use crate::server::shutdown;
-    use crate::service::{LocalLog, LocalLogConfig, LogHandle};
+    use crate::service::LocalLogSet;
 
     use super::super::range_reader::ReadLimits;
     use super::*;
@@ -261,7 +261,7 @@ mod tests {
     async fn a_comment_is_sent_if_there_is_no_record() {
         let dir = tempfile::tempdir().expect("a directory");
         let log = Log::open(dir.path(), LogConfig::default()).expect("a log");
-        let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
+        let set = LocalLogSet::start(log, <_>::default(), None).expect("storage threads");
         let limits = ReadLimits {
             filter: None,
             decoder: None,
@@ -278,7 +278,7 @@ mod tests {
         };
         let (trigger, shutdown) = shutdown();
         let budget = Arc::new(ResponseBudget::new(1, Duration::ZERO));
-        let reader = RangeReader::new(&LogHandle::new(Default::default(), Arc::new(log)), limits);
+        let reader = RangeReader::new(&set.log(), limits);
         let mut events = std::pin::pin!(follow(
             EventSource::Log(reader, budget),
             None,

@@ -88,6 +88,6 @@ async fn measure(
     if !call.caller.may(&default, Need::InFile(Action::Metrics)) {
         return Ok((sizes, None));
     }
-    let log = call.set.handle(&default, None).await.ok();
+    let log = call.set.get(&default, None).await.ok();
     Ok((sizes, log.and_then(|it| it.info().disk)))
 }

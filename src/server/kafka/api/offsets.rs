@@ -140,7 +140,7 @@ pub(super) async fn resolve_earliest(
 ) -> Result<Commit, Failure> {
     let mut commit = commit.clone();
     if commit.offset == EARLIEST {
-        let log = call.set.handle(&log.name, Some(log.id)).await.map_err(of_committed_log)?;
+        let log = call.set.get(&log.name, Some(log.id)).await.map_err(of_committed_log)?;
         commit.offset = log.info().lowest.0.cast_signed();
     }
     Ok(commit)

@@ -7,7 +7,9 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::stored_batches;
-use crate::log::{Appended, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError};
+use crate::log::{
+    Appended, FrameForm, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError,
+};
 use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodecs};
@@ -286,7 +288,8 @@ fn write_offsets(out: &mut Writer, appended: &Result<Stored, Failure>, lowest: i
 /// if its first record can't be read, for example because retention has removed it.
 async fn append_time(log: &LogHandle, appended: Appended) -> Option<i64> {
     // This reads a frame, because a scan would stop at an open transaction.
-    let frames = log.frames(appended.first_offset..appended.first_offset.next()).await.ok()?;
+    let first = appended.first_offset..appended.first_offset.next();
+    let frames = log.frames(first, FrameForm::Expanded).await.ok()?;
     let timestamp_us = frames.records().next()??.to_record().timestamp_us?;
     Some((timestamp_us / 1000).cast_signed())
 }

@@ -24,10 +24,7 @@ impl DiskMonitor {
 
     /// Measures the disk once, and acts on the result.
     pub(super) fn check(&mut self, slot: &Arc<Slot>) {
-        let open_logs = || {
-            let named = slot.owner.iter().flat_map(|owner| owner.open_logs().all());
-            [Arc::clone(slot)].into_iter().chain(named)
-        };
+        let open_logs = || [Arc::clone(slot)].into_iter().chain(slot.owner.open_logs().all());
         let release = || {
             for slot in open_logs() {
                 slot.if_open(Log::release_preallocation);

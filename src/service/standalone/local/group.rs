@@ -126,7 +126,7 @@ fn append(
 ) -> Vec<Result<Receipt, ServiceError>> {
     let rules = TopicRules {
         requires_keys: slot.requires_keys.load(Ordering::Relaxed),
-        times: slot.owner.as_ref().map(|owner| owner.time_rules(slot)).unwrap_or_default(),
+        times: slot.owner.time_rules(slot),
         stores_batches: true,
     };
     let Written { plans, results, failure } =

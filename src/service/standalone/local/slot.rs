@@ -83,7 +83,7 @@ pub(in crate::service) struct Slot {
     /// Whether the log has to be opened once before its offsets may be shown.
     pub(in crate::service) needs_recovery: AtomicBool,
     pub(in crate::service) gate: Gate,
-    pub(super) owner: Option<Arc<dyn SlotOwner>>,
+    pub(super) owner: Arc<dyn SlotOwner>,
     files: LogFiles,
     pub(super) producers: LogProducers,
     state: watch::Sender<LogState>,
@@ -140,7 +140,7 @@ impl Slot {
         segments: Vec<SegmentInfo>,
         config: &LogConfig,
         meter: Meter,
-        owner: Option<Arc<dyn SlotOwner>>,
+        owner: Arc<dyn SlotOwner>,
         producer_budget: &Arc<ProducerBudget>,
     ) -> Slot {
         let end = segments.last().map_or(Offset(0), |segment| segment.next_offset);
@@ -180,7 +180,7 @@ impl Slot {
     pub(in crate::service) fn of_default(
         log: Arc<Log>,
         meter: Meter,
-        owner: Option<Arc<dyn SlotOwner>>,
+        owner: Arc<dyn SlotOwner>,
         producer_budget: &Arc<ProducerBudget>,
     ) -> Slot {
         let slot =
@@ -209,9 +209,7 @@ impl Slot {
         self: &Arc<Self>,
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
-        let Some(owner) = &self.owner else {
-            return self.if_open(work).unwrap_or(Err(LogError::Closed));
-        };
+        let owner = &self.owner;
         let check_end = || self.state.borrow().end.clone().map_or(Ok(()), Err);
         // A deleted log must not make another one close. The default log stays readable after its end.
         if !self.name.is_default() {
@@ -248,27 +246,22 @@ impl Slot {
             now.files = Files::Open(Arc::clone(&log));
             now.follow(self.numbers().as_ref());
         });
-        if self.owner.is_some() {
-            log.keep_bounds();
-        }
+        log.keep_bounds();
         self.note_lost_segments(&log);
         log
     }
 
     /// Records the segments that the open log has lost. Nobody may ever try to read them.
     pub(in crate::service) fn note_lost_segments(&self, log: &Log) {
-        let Some(owner) = &self.owner else { return };
         for damage in log.lost_segments() {
-            owner.note_damage(&LogError::Corrupt(damage));
+            self.owner.note_damage(&LogError::Corrupt(damage));
         }
     }
 
     /// Sets the cursors back that lie beyond the log's end, unless an earlier append has done so. Blocks.
     pub(super) fn check_cursors(&self, log: &Log) -> Result<(), LogError> {
-        if let Some(owner) = &self.owner
-            && !self.has_checked_cursors.load(Ordering::Relaxed)
-        {
-            owner.rewind_cursors(self, log)?;
+        if !self.has_checked_cursors.load(Ordering::Relaxed) {
+            self.owner.rewind_cursors(self, log)?;
             self.has_checked_cursors.store(true, Ordering::Relaxed);
         }
         Ok(())
@@ -299,10 +292,8 @@ impl Slot {
             let log = self.label();
             let code = refusal.code();
             tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
-            if let Some(owner) = &self.owner
-                && let ServiceError::Failed(lost @ LogError::StoreLost { .. }) = refusal
-            {
-                owner.note_damage(lost);
+            if let ServiceError::Failed(lost @ LogError::StoreLost { .. }) = refusal {
+                self.owner.note_damage(lost);
             }
         }
         self.state.send_modify(|now| {
@@ -332,9 +323,9 @@ impl Slot {
 
     /// Saves the bounds of a closed log that has none. An open log saves them when it is closed.
     pub(in crate::service) fn save_missing_bounds(&self) -> Result<(), LogError> {
-        match (&*self.files.lock.read(), &self.owner) {
-            (Files::Closed(_), Some(owner)) => owner.peek(self)?.save_missing_bounds(),
-            _ => Ok(()),
+        match &*self.files.lock.read() {
+            Files::Closed(_) => self.owner.peek(self)?.save_missing_bounds(),
+            Files::Open(_) => Ok(()),
         }
     }
 
@@ -367,7 +358,7 @@ impl Slot {
         self.save_outcomes_before_close(log);
         let lost_start = log.lost_start();
         let closed = self.files.close(files);
-        self.owner.iter().for_each(|owner| owner.open_logs().remove(self.id));
+        self.owner.open_logs().remove(self.id);
         self.state.send_modify(|now| {
             now.files = files.clone();
             now.lost_start = lost_start;
@@ -472,14 +463,14 @@ impl ServedLog for Arc<Slot> {
     fn pack_status(&self) -> Result<PackStatus, LogError> {
         match self.if_open(Log::pack_status) {
             Some(status) => Ok(status),
-            None => Ok(self.owner.as_ref().ok_or(LogError::Closed)?.peek(self)?.pack_status()),
+            None => Ok(self.owner.peek(self)?.pack_status()),
         }
     }
 
     fn segment_sizes(&self) -> Result<Vec<SegmentSize>, LogError> {
         match self.if_open(Log::segment_sizes) {
             Some(sizes) => Ok(sizes),
-            None => Ok(self.owner.as_ref().ok_or(LogError::Closed)?.peek(self)?.segment_sizes()),
+            None => Ok(self.owner.peek(self)?.segment_sizes()),
         }
     }
 
@@ -514,7 +505,7 @@ impl RetainedLog for Arc<Slot> {
     fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
         let of_open = |log: &Log| timestamps_of_open(log, offsets);
         self.if_open(of_open).unwrap_or_else(|| {
-            let log = self.owner.as_ref().ok_or(LogError::Closed)?.peek(self)?;
+            let log = self.owner.peek(self)?;
             match timestamps(offsets, |offset| log.read_raw(offset)) {
                 Err(LogError::Compacted { .. }) => self.with_log(of_open),
                 times => times,

@@ -1,4 +1,4 @@
-//! A [`LocalLog`] with a real log in a temporary directory.
+//! A standalone server's default log, with real files in a temporary directory.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,11 +9,19 @@ use tokio::task;
 
 use super::*;
 use crate::log::{Header, LogConfig, SyncPolicy};
-use crate::service::{DiskUse, NewRecord, Watermarks};
+use crate::service::{
+    Batch, DiskUse, LocalLogSet, LocalLogSetConfig, LogHandle, NewRecord, Watermarks,
+};
 
-fn start(dir: &Path) -> LocalLog {
-    let log = Log::open(dir, LogConfig::default()).expect("opens");
-    LocalLog::start(log, &LocalLogConfig::default()).expect("starts")
+fn start(dir: &Path) -> (LocalLogSet, LogHandle) {
+    start_with(dir, LogConfig::default(), LocalLogSetConfig::default())
+}
+
+fn start_with(dir: &Path, log: LogConfig, config: LocalLogSetConfig) -> (LocalLogSet, LogHandle) {
+    let set =
+        LocalLogSet::start(Log::open(dir, log).expect("opens"), config, None).expect("starts");
+    let log = set.log();
+    (set, log)
 }
 
 fn batch(value: &'static str) -> Batch {
@@ -23,7 +31,7 @@ fn batch(value: &'static str) -> Batch {
 #[tokio::test]
 async fn a_record_comes_back_whole() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (_set, log) = start(dir.path());
     let record = NewRecord {
         value: "value".into(),
         key: Some("key".into()),
@@ -43,7 +51,7 @@ async fn a_record_comes_back_whole() {
 #[tokio::test]
 async fn an_unexpected_offset_appends_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (_set, log) = start(dir.path());
     let expecting = Batch { expected_offset: Some(Offset(5)), ..batch("x") };
     let error = log.append(expecting).await.expect_err("the log is empty");
     assert!(
@@ -56,12 +64,12 @@ async fn an_unexpected_offset_appends_nothing() {
 #[tokio::test]
 async fn waiting_ends_with_the_record_or_with_the_log() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (set, log) = start(dir.path());
     let (waited, appended) = tokio::join!(log.wait_for(Offset(0)), log.append(batch("x")));
     waited.expect("the record came");
     appended.expect("appends");
     log.wait_for(Offset(0)).await.expect("it is there already");
-    let (waited, closed) = tokio::join!(log.wait_for(Offset(1)), log.close());
+    let (waited, closed) = tokio::join!(log.wait_for(Offset(1)), set.close());
     assert!(matches!(waited, Err(ServiceError::Closed)), "{waited:?}");
     closed.expect("closes");
 }
@@ -69,15 +77,15 @@ async fn waiting_ends_with_the_record_or_with_the_log() {
 #[tokio::test]
 async fn a_closed_log_keeps_what_was_acknowledged_and_rejects_more() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (set, log) = start(dir.path());
     assert!(log.info().refusal.is_none());
     log.append(batch("kept")).await.expect("appends");
-    log.close().await.expect("closes");
-    log.close().await.expect("closing again is nothing");
+    set.close().await.expect("closes");
+    set.close().await.expect("closing again is nothing");
     assert!(matches!(log.append(batch("late")).await, Err(ServiceError::Closed)));
     assert!(matches!(log.info().refusal, Some(ServiceError::Closed)));
-    drop(log);
-    let log = start(dir.path());
+    drop((set, log));
+    let (_set, log) = start(dir.path());
     assert_eq!(log.info().next, Offset(1));
     assert_eq!(log.read(Offset(0)).await.expect("reads").value, "kept");
 }
@@ -85,7 +93,7 @@ async fn a_closed_log_keeps_what_was_acknowledged_and_rejects_more() {
 #[tokio::test]
 async fn an_offset_that_is_not_there_comes_with_the_range() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (_set, log) = start(dir.path());
     let error = log.read(Offset(3)).await.expect_err("empty");
     assert!(
         matches!(error, ServiceError::OutOfRange { offset: Offset(3), next: Offset(0), .. }),
@@ -119,11 +127,11 @@ fn marks() -> Option<Watermarks> {
 #[tokio::test]
 async fn a_nearly_full_disk_holds_appends_off_until_it_is_not() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (set, log) = start(dir.path());
     let disk = TestDisk::default();
     log.append(batch("kept")).await.expect("appends");
     disk.fill_to(949);
-    log.watch_disk(disk.watch(marks())).expect("a thread");
+    set.watch_disk(disk.watch(marks())).expect("a thread");
     log.append(batch("kept, too")).await.expect("appends");
     disk.fill_to(950);
     let refusal = log.refused().await;
@@ -144,26 +152,26 @@ async fn a_nearly_full_disk_holds_appends_off_until_it_is_not() {
     log.ready().await;
     let appended = log.append(batch("continues")).await.expect("appends");
     assert_eq!(appended.first_offset, Offset(2));
-    log.close().await.expect("closes");
+    set.close().await.expect("closes");
 }
 
 #[tokio::test]
 async fn a_disk_that_is_full_from_the_start_is_noticed_before_the_first_append() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (set, log) = start(dir.path());
     let disk = TestDisk::default();
     disk.fill_to(990);
-    log.watch_disk(disk.watch(marks())).expect("a thread");
+    set.watch_disk(disk.watch(marks())).expect("a thread");
     assert_eq!(log.info().refusal.map(|refusal| refusal.code()), Some("disk_nearly_full"));
 }
 
 #[tokio::test]
 async fn without_watermarks_a_full_disk_is_only_shown() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (set, log) = start(dir.path());
     let disk = TestDisk::default();
     disk.fill_to(1000);
-    log.watch_disk(disk.watch(None)).expect("a thread");
+    set.watch_disk(disk.watch(None)).expect("a thread");
     assert_eq!(log.info().disk.map(|disk| disk.used_percent()), Some(100));
     log.append(batch("taken")).await.expect("appends");
 }
@@ -171,7 +179,7 @@ async fn without_watermarks_a_full_disk_is_only_shown() {
 #[tokio::test]
 async fn a_disk_that_can_not_be_measured_changes_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
-    let log = start(dir.path());
+    let (set, log) = start(dir.path());
     let disk = TestDisk::default();
     let DiskWatch { gauge, watermarks, pause } = disk.watch(marks());
     let is_blind = Arc::new(AtomicBool::new(false));
@@ -182,7 +190,7 @@ async fn a_disk_that_can_not_be_measured_changes_nothing() {
         if blind.load(Ordering::SeqCst) { Err(io::ErrorKind::Other.into()) } else { gauge() }
     });
     disk.fill_to(990);
-    log.watch_disk(DiskWatch { gauge, watermarks, pause }).expect("a thread");
+    set.watch_disk(DiskWatch { gauge, watermarks, pause }).expect("a thread");
     is_blind.store(true, Ordering::SeqCst);
     disk.fill_to(0);
     (0..5).for_each(|_| looks.recv().expect("it looks"));
@@ -192,32 +200,12 @@ async fn a_disk_that_can_not_be_measured_changes_nothing() {
 }
 
 #[tokio::test]
-async fn retention_removes_what_is_too_much() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let config = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
-    let log = Log::open(dir.path(), config).expect("opens");
-    let log = LocalLog::start(log, &LocalLogConfig::default()).expect("starts");
-    for _ in 0..20 {
-        log.append(Batch::of(NewRecord::new(vec![7; 400]))).await.expect("appends");
-    }
-    log.retain(Retention { max_bytes: Some(1800), max_age: None }).expect("a thread");
-    while log.info().lowest < Offset(16) {
-        task::yield_now().await;
-    }
-    let error = log.read(Offset(15)).await.expect_err("removed");
-    assert!(matches!(error, ServiceError::OutOfRange { lowest: Offset(16), .. }), "{error:?}");
-    assert_eq!(log.read(Offset(16)).await.expect("kept").value, vec![7; 400]);
-    log.close().await.expect("closes");
-}
-
-#[tokio::test]
 async fn unsynced_records_are_not_reported_as_committed() {
     let dir = tempfile::tempdir().expect("a directory");
     let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
-    let log = Log::open(dir.path(), config).expect("a log");
-    let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a thread");
+    let (set, log) = start_with(dir.path(), config, LocalLogSetConfig::default());
     log.append(batch("not synced")).await.expect("an append");
     assert_eq!((log.info().committed, log.info().next), (Offset(0), Offset(1)));
-    log.close().await.expect("a clean close");
+    set.close().await.expect("a clean close");
     assert_eq!(log.info().committed, Offset(1));
 }

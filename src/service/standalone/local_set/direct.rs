@@ -7,6 +7,7 @@ mod transactions;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, RwLock, Semaphore};
 
 use super::slots::Slots;
@@ -16,12 +17,13 @@ use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
     ProducerEpoch, TopicChange, TransactionChange,
 };
+use crate::service::standalone::local::LocalLog;
 use crate::service::standalone::local::slot::Slot;
 use crate::service::standalone::local::storage::{Storage, blocking};
 use crate::service::vitals::Wait;
 use crate::service::{
-    Backend, BucketAction, BucketStatus, Limits, LocalLog, LogHandle, LogRef, LogTable, Reply,
-    Retention, ServedLog, ServiceError, TransactionCoordinator, serve_bucket_request,
+    Backend, BucketAction, BucketStatus, Limits, LogCopy, LogRef, LogTable, Reply, Retention,
+    ServedLog, ServiceError, TransactionCoordinator, serve_bucket_request,
 };
 use crate::wire::v1::RestoreDisk;
 
@@ -54,11 +56,15 @@ impl Direct {
         }
     }
 
-    pub(super) fn local_log(&self, slot: Arc<Slot>) -> LocalLog {
+    pub(super) fn default_log(&self) -> LocalLog {
+        self.local_log(Arc::clone(&self.slots.default))
+    }
+
+    fn local_log(&self, slot: Arc<Slot>) -> LocalLog {
         LocalLog { slot, storage: Arc::clone(&self.storage) }
     }
 
-    pub(super) async fn slot(&self, name: &LogName, id: LogId) -> Result<Arc<Slot>, ServiceError> {
+    async fn slot(&self, name: &LogName, id: LogId) -> Result<Arc<Slot>, ServiceError> {
         if let Some(slot) = self.slots.try_get(id) {
             return Ok(slot);
         }
@@ -180,10 +186,16 @@ impl Backend for Direct {
         Box::pin(self.with_slots(Slots::refresh_catalog))
     }
 
-    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
-        Box::pin(async move {
-            Ok(LogHandle::of_copy(id, Arc::new(self.local_log(self.slot(name, id).await?))))
-        })
+    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, Arc<dyn LogCopy>> {
+        Box::pin(async move { Ok(Arc::new(self.local_log(self.slot(name, id).await?)) as _) })
+    }
+
+    fn unready(&self) -> Option<ServiceError> {
+        self.default_log().info().refusal
+    }
+
+    fn wait_for_readiness(&self, is_ready: bool) -> BoxFuture<'_, ()> {
+        Box::pin(async move { self.default_log().wait_for_readiness(is_ready).await })
     }
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {

@@ -102,7 +102,7 @@ impl Slots {
         let slot = named.as_mut().ok_or(LogError::Closed)?.entry(entry.id).or_insert_with(|| {
             let meter = self.default.meter.for_named_log();
             let config = directory.config_of(&entry.settings, &meter);
-            let owner = Some(Arc::clone(directory) as _);
+            let owner = Arc::clone(directory) as _;
             let slot = Slot::new(
                 (entry.name.clone(), entry.id),
                 log.segments(),

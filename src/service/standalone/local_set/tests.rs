@@ -134,7 +134,7 @@ fn assert_whole_on_a_server(n_long_cursors: usize) {
             runtime.block_on(logs.set_cursors(vec![(LogName::default(), None, update)])).unwrap();
         }
         disk.end_after(n_calls);
-        let service = logs.service();
+        let service = logs.logs();
         let succeeds = |change: &&TopicChange| {
             runtime.block_on(service.change_topic((*change).clone())).is_ok()
         };

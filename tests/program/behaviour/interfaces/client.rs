@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use proglog::client::{Client, ClientConfig, ClientError, RecordsOptions};
 use proglog::log::{CursorUpdate, LogSettings, Offset};
+use proglog::service::{Batch, NewRecord};
 
-use super::library::{batch, log_name};
+use super::log_name;
 use super::{
     Ack, Coded, Conditions, Cursor, Feature, Groups, Interface, Summary, Tail, Target, Topics,
     block_on, lacking,
@@ -142,4 +143,9 @@ impl Topics for RustClient {
         let topics = call(self.0.list_topics()).expect("topics");
         topics.iter().map(|topic| topic.name.to_string()).collect()
     }
+}
+
+fn batch(values: &[&[u8]], conditions: Conditions) -> Batch {
+    let records = values.iter().map(|value| NewRecord::new(value.to_vec())).collect();
+    Batch { records, expected_offset: conditions.expected_offset.map(Offset) }
 }

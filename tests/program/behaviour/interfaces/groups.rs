@@ -7,7 +7,7 @@ use tonic::Request;
 
 use super::client::call;
 use super::http::{escape, number, request, string};
-use super::library::log_name;
+use super::log_name;
 use super::{Coded, Grpc, Http, RustClient};
 
 /// The description of a group with one topic.

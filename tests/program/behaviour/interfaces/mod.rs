@@ -6,11 +6,10 @@ mod groups;
 mod grpc;
 mod http;
 mod kafka;
-mod library;
 
 use std::sync::LazyLock;
 
-use proglog::log::{CursorStatus, CursorUpdate, LogSettings, LogSummary};
+use proglog::log::{CursorStatus, CursorUpdate, LogError, LogName, LogSettings, LogSummary};
 use tokio::runtime::Runtime;
 
 pub(crate) use self::client::RustClient;
@@ -19,11 +18,14 @@ pub(crate) use self::groups::{Group, Groups};
 pub(crate) use self::grpc::Grpc;
 pub(crate) use self::http::Http;
 pub(crate) use self::kafka::Kafka;
-pub(crate) use self::library::Library;
 use crate::waiting::PATIENCE;
 
 /// A result, or the code of the error.
 pub(crate) type Coded<T> = Result<T, String>;
+
+fn log_name(name: &str) -> Coded<LogName> {
+    LogName::new(name).map_err(|error| LogError::from(error).code().to_owned())
+}
 
 /// A tailing reader. Each call waits for the next value.
 pub(crate) type Tail<'a> = Box<dyn FnMut() -> Coded<Vec<u8>> + 'a>;

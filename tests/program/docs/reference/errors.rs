@@ -5,8 +5,8 @@
 //! them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
+use proglog::testing::FakeLog;
 use proglog::wire::v1::log_client::LogClient;
 use proglog::wire::v1::{ProduceRequest, Record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -16,7 +16,6 @@ use tonic_types::StatusExt;
 use super::{Markdown, names};
 use crate::docs::failures;
 use crate::docs::page::Page;
-use crate::fake_log::Fake;
 use crate::in_process::{Server, defaults};
 
 impl Server {
@@ -61,7 +60,7 @@ async fn provoked() -> Rows {
     let mut rows = Rows::new();
     for failure in failures::all() {
         let code = failure.code();
-        let server = Server::of_log(Arc::new(Fake::responding(Err(failure))), defaults());
+        let server = Server::of_fake(FakeLog::rejecting(failure), defaults());
         let (http_code, http_status) = server.http_error().await;
         let (reason, grpc_status, numbers) = server.grpc_error().await;
         assert_eq!(http_code, code);

@@ -3,6 +3,7 @@
 use super::memory_disk::End;
 use super::producers::{LIMITS, Server};
 use super::scene::{FAIL, HOUR_US, Scene, evicting, large, numbers};
+use crate::log::FrameForm;
 use crate::log::Offset;
 use crate::service::logs::bucket::served::Goal;
 use crate::text::time::now_us;
@@ -13,7 +14,10 @@ async fn failure_at(server: &Server, offset: u64) -> &'static str {
     let offset = Offset(offset);
     let code = log.read(offset).await.unwrap_err().code();
     assert_eq!(log.scan(offset, LIMITS).await.unwrap_err().code(), code);
-    assert_eq!(log.frames(offset..offset.next()).await.unwrap_err().code(), code);
+    assert_eq!(
+        log.frames(offset..offset.next(), FrameForm::Expanded).await.unwrap_err().code(),
+        code
+    );
     code
 }
 
@@ -30,7 +34,10 @@ async fn evicted_records_are_read_as_they_were_on_the_disk_also_after_a_restart(
     for record in records {
         assert_eq!(log.read(record.offset).await.unwrap(), record);
     }
-    assert_eq!(log.frames(Offset(1)..Offset(8)).await.unwrap().next, Offset(3));
+    assert_eq!(
+        log.frames(Offset(1)..Offset(8), FrameForm::Expanded).await.unwrap().next,
+        Offset(3)
+    );
     assert_eq!((scene.starts("a").await, scene.read("a").await), ((0, 6), numbers(0..8)));
     assert_eq!(log.read(Offset(8)).await.unwrap_err().code(), "offset_out_of_range");
 }

@@ -182,7 +182,7 @@ async fn a_store_that_ignores_conditions_gets_no_backup() {
 async fn the_task_runs_cycles_by_itself() {
     let scene =
         Scene::new(BucketSettings { interval: Duration::from_millis(5), ..stepping() }).await;
-    let _task = scene.set.service().start_bucket().unwrap();
+    let _task = scene.set.logs().start_bucket().unwrap();
     let id = scene.catalog().get(&name("a")).unwrap().id;
     for end in [1, 8] {
         scene.fill("a", scene.offsets("a").await.1..end).await;
@@ -194,7 +194,7 @@ async fn the_task_runs_cycles_by_itself() {
 #[tokio::test]
 async fn a_server_that_stops_uploads_its_last_records() {
     let scene = Scene::new(backing_up()).await;
-    let task = scene.set.service().start_bucket().unwrap();
+    let task = scene.set.logs().start_bucket().unwrap();
     until("the first cycle is done", async || scene.served.manifests.loaded().is_some()).await;
     scene.fill("a", 0..2).await;
     task.finish().await;

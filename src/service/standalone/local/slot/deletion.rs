@@ -12,7 +12,7 @@ impl Slot {
         self: &Arc<Self>,
         offset: Offset,
     ) -> Result<Offset, LogError> {
-        let owner = self.owner.as_deref().ok_or(LogError::Closed)?;
+        let owner = &*self.owner;
         let _removing = self.removing.lock();
         let LogInfo { lowest, next: stable, .. } = self.info();
         let next = self.append_offset();

@@ -15,11 +15,10 @@ impl Slot {
     pub(in crate::service) fn trim(self: &Arc<Self>, offset: Offset) -> Result<Offset, LogError> {
         let _removing = self.removing.lock();
         let LogInfo { lowest, next: stable, .. } = self.info();
-        let before = match &self.owner {
-            Some(owner) if offset <= self.append_offset() => {
-                owner.held_before(self, offset.min(stable))?
-            }
-            _ => offset,
+        let before = if offset <= self.append_offset() {
+            self.owner.held_before(self, offset.min(stable))?
+        } else {
+            offset
         };
         if before < offset && before <= self.first_retained(self.first_local()) {
             return Ok(lowest);
@@ -58,7 +57,7 @@ impl Slot {
         offset: Offset,
     ) -> Result<Offset, LogError> {
         let note_truncation = || {
-            if let Some(served) = self.owner.as_ref().and_then(|owner| owner.bucket()) {
+            if let Some(served) = self.owner.bucket() {
                 served.note_truncation();
             }
         };
@@ -69,11 +68,11 @@ impl Slot {
         note_truncation();
 
         let start = trimmed?;
-        if let Some((owner, entry)) = self.owner.as_ref().zip(self.entry())
+        if let Some(entry) = self.entry()
             && entry.swap_end > Offset(0)
             && start > old_start
         {
-            owner.commit(Change::ForgetSwap(entry.name, entry.id))?;
+            self.owner.commit(Change::ForgetSwap(entry.name, entry.id))?;
         }
         Ok(start)
     }
@@ -99,23 +98,23 @@ impl Slot {
 
     /// The log's entry in the catalog in memory.
     fn entry(&self) -> Option<LogEntry> {
-        self.owner.as_ref()?.cached_catalog()?.find(&self.name, Some(self.id)).ok().cloned()
+        self.owner.cached_catalog()?.find(&self.name, Some(self.id)).ok().cloned()
     }
 
     fn store(&self, entry: &LogEntry, eviction: Option<Eviction>) -> Result<(), LogError> {
-        let Some((owner, eviction)) = self.owner.as_ref().zip(eviction) else { return Ok(()) };
-        owner.commit(Change::SetEviction(entry.name.clone(), entry.id, eviction))
+        let Some(eviction) = eviction else { return Ok(()) };
+        self.owner.commit(Change::SetEviction(entry.name.clone(), entry.id, eviction))
     }
 
     /// The first offset on the disk or in the bucket, if the log's files begin at `first_local`. Never blocks.
     pub(super) fn first_retained(&self, first_local: Offset) -> Offset {
-        let Some(owner) = self.owner.as_ref().filter(|_| first_local > Offset(0)) else {
+        if first_local == Offset(0) {
             return first_local;
-        };
-        match owner.cached_catalog() {
+        }
+        match self.owner.cached_catalog() {
             Some(catalog) => catalog.eviction(&self.name).first_retained(first_local),
             // A read from the start has to report the damaged catalog, and not skip the evicted records.
-            None if owner.bucket().is_some() => Offset(0),
+            None if self.owner.bucket().is_some() => Offset(0),
             None => first_local,
         }
     }
@@ -123,14 +122,13 @@ impl Slot {
     /// See [`Catalog::aborts_kept_from`](crate::log::Catalog::aborts_kept_from). Without a catalog, all are kept.
     pub(in crate::service) fn aborts_kept_from(&self) -> Option<Offset> {
         self.owner
-            .as_ref()?
             .cached_catalog()
             .map_or(Some(Offset(0)), |catalog| catalog.aborts_kept_from(&self.name))
     }
 
     /// The log's evicted records. With a bucket and a damaged catalog, nobody knows whether there are any.
     pub(in crate::service) fn evicted(&self) -> Result<Option<Evicted>, LogError> {
-        let Some(owner) = &self.owner else { return Ok(None) };
+        let owner = &self.owner;
         let first_local = self.first_local();
         match owner.cached_catalog() {
             Some(catalog) => {

@@ -50,7 +50,7 @@ impl LogState {
 impl Slot {
     /// The log's part of the catalog in memory. `None` if the catalog can't be read, or doesn't have the log.
     pub(super) fn numbers(&self) -> Option<Numbers> {
-        self.owner.as_ref()?.numbers(self)
+        self.owner.numbers(self)
     }
 
     /// Lets the log follow the catalog in memory, and wakes its readers. Neither opens the log nor waits for the disk.
@@ -120,12 +120,12 @@ impl Slot {
     /// Saves the file, and only then lets the catalog forget the aborts that are in it.
     pub(super) fn save(&self, log: &Log) -> Result<(), LogError> {
         // A file with an outcome that a power cut can still take from the catalog would make the log count as damaged.
-        let Some(owner) = self.owner.as_ref().filter(|owner| owner.is_catalog_durable()) else {
+        if !self.owner.is_catalog_durable() {
             return Ok(());
-        };
+        }
         let saved = log.save_outcomes(self.aborts_kept_from())?;
         if !saved.is_empty() {
-            owner.forget_aborts(self, saved);
+            self.owner.forget_aborts(self, saved);
         }
         Ok(())
     }

@@ -92,7 +92,7 @@ impl Server {
         let config = LogConfig { sync: SyncPolicy::Never, ..config() };
         let log = Log::open_on(Arc::new(disk.clone()), Path::new(DIR), config).unwrap();
         let set = LocalLogSet::start(log, limits, None).unwrap();
-        Server { disk, logs: set.service(), set }
+        Server { disk, logs: set.logs().clone(), set }
     }
 
     /// The next server on this disk. `seed` chooses what a power cut loses.
@@ -114,7 +114,7 @@ impl Server {
     }
 
     pub(super) async fn log(&self, log: &str) -> LogHandle {
-        self.logs.handle(&name(log), None).await.unwrap()
+        self.logs.get(&name(log), None).await.unwrap()
     }
 
     /// Appends a record outside of any transaction.

@@ -55,7 +55,7 @@ async fn finish(
     is_acknowledged: bool,
     what: &str,
 ) {
-    match restore(&server.service(), source).await {
+    match restore(server.logs(), source).await {
         Ok(()) => assert!(!is_acknowledged, "LOST after {what}"),
         Err(error) => assert_eq!(error.code(), "topic_exists", "{what}: {error}"),
     }
@@ -82,7 +82,7 @@ async fn a_topic_is_hidden_or_exact_after_a_power_cut_at_any_call() {
         let disk = MemoryDisk::new(true).with_file_ids();
         let server = start(&disk);
         disk.end_after(n_calls);
-        let is_acknowledged = restore(&server.service(), &source).await.is_ok();
+        let is_acknowledged = restore(server.logs(), &source).await.is_ok();
         let _ = server.close().await;
         let is_last = !disk.has_ended();
         let disk = disk.after(End::PowerCut, &mut Random::new(n_calls));
@@ -112,7 +112,7 @@ async fn a_restore_can_be_repeated_after_a_full_disk_at_any_call() {
             let is_full = call.needs_room() && n_seen.fetch_add(1, Ordering::Relaxed) >= n_calls;
             if is_full { Err(ErrorKind::StorageFull.into()) } else { Ok(()) }
         });
-        let is_acknowledged = restore(&server.service(), &source).await.is_ok();
+        let is_acknowledged = restore(server.logs(), &source).await.is_ok();
         disk.intercept(|_, _| Ok(()));
         finish(server, &disk, &source, is_acknowledged, &format!("a full disk at call {n_calls}"))
             .await;

@@ -53,7 +53,7 @@ async fn swap(server: &Server, request: &Swap) -> Result<(), ServiceError> {
 }
 
 async fn append(server: &Server, log: &str) -> Result<(), ServiceError> {
-    let log = server.logs.handle(&name(log), None).await?;
+    let log = server.logs.get(&name(log), None).await?;
     log.submit(batch("late")).await?.await.map(drop)
 }
 
