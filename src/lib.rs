@@ -34,7 +34,7 @@
 //! | none (`default-features = false`) | [`log`] |
 //! | `zstd` | compression of sealed segments, with the C library of zstd; part of `directory` and `program` |
 //! | `directory` | the program `proglog` for logs in a directory, without server and client, which builds in a fraction of the time |
-//! | `program`, the default | the whole program `proglog`, and what it is made of: [`client`], [`server`], [`cluster`], [`service`], [`security`], [`telemetry`] and [`cli`] |
+//! | `program`, the default | the whole program `proglog`, and [`client`] with the types of [`service`] and [`security`] that it takes |
 //!
 //! Every build can read, verify, repair and compact a compressed log. Without the feature `zstd` it decodes with the
 //! Rust crate `ruzstd`, and ignores [`PackOptions::compress`](log::PackOptions::compress). The segments that it
@@ -42,8 +42,7 @@
 //!
 //! `text`, `fuzzing`, `shuttle` and `simulation` are for the project's own tests and promise nothing.
 //!
-//! To append to the log of a server, start at [`client`]. [`server`] serves a log over HTTP and gRPC, and [`cluster`]
-//! replicates one with Raft. Kafka's protocol is served only by the program, with `proglog serve --kafka-addr`.
+//! To append to the log of a server, start at [`client`]. To run a server, start the program with `proglog serve`.
 
 // Clippy exceeds the default limit of 128 on this crate's deeply nested types.
 #![recursion_limit = "256"]
@@ -67,17 +66,17 @@ mod backup;
 #[cfg(feature = "program")]
 mod bucket;
 #[cfg(feature = "directory")]
+#[doc(hidden)]
 pub mod cli;
 #[cfg(feature = "program")]
 pub mod client;
 #[cfg(feature = "program")]
-pub mod cluster;
+mod cluster;
 #[cfg(feature = "program")]
 mod decoding;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
-#[doc(hidden)]
 #[path = "../fuzz/properties/mod.rs"]
-pub mod fuzzing;
+mod fuzzing;
 #[cfg_attr(
     feature = "shuttle",
     allow(dead_code, unused_imports, reason = "some of it is for servers")
@@ -97,11 +96,11 @@ mod retention;
 #[cfg(feature = "program")]
 pub mod security;
 #[cfg(feature = "program")]
-pub mod server;
+mod server;
 #[cfg(feature = "program")]
 pub mod service;
 #[cfg(feature = "program")]
-pub mod telemetry;
+mod telemetry;
 #[doc(hidden)]
 pub mod testing;
 #[cfg(feature = "text")]
@@ -109,7 +108,6 @@ mod text;
 #[cfg(feature = "text")]
 mod text_file;
 #[cfg(feature = "program")]
-#[doc(hidden)]
-pub mod wire;
+mod wire;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 mod zstd;

@@ -2,5 +2,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    proglog::fuzzing::accept(bytes);
+    proglog::testing::fuzzing::accept(bytes);
 });

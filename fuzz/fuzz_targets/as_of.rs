@@ -1,4 +1,4 @@
 //! The file in which a copy states its time.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| proglog::fuzzing::as_of(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| proglog::testing::fuzzing::as_of(bytes));

@@ -2,5 +2,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    proglog::fuzzing::grpc_timeout(bytes);
+    proglog::testing::fuzzing::grpc_timeout(bytes);
 });

@@ -2,5 +2,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    proglog::fuzzing::http2(bytes);
+    proglog::testing::fuzzing::http2(bytes);
 });

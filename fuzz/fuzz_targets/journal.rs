@@ -9,5 +9,5 @@ static SCRATCH: LazyLock<TempDir> =
     LazyLock::new(|| tempfile::tempdir().expect("a temporary directory"));
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    proglog::fuzzing::journal(SCRATCH.path(), bytes);
+    proglog::testing::fuzzing::journal(SCRATCH.path(), bytes);
 });

@@ -1,4 +1,4 @@
 //! The standard input of `append --format json`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| proglog::fuzzing::json_lines(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| proglog::testing::fuzzing::json_lines(bytes));

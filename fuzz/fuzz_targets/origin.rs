@@ -2,5 +2,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    proglog::fuzzing::origin(bytes);
+    proglog::testing::fuzzing::origin(bytes);
 });

@@ -21,7 +21,7 @@ mod entry;
 mod parsing;
 mod reporting;
 #[cfg(feature = "simulation")]
-pub mod simulation;
+pub(crate) mod simulation;
 mod system;
 mod target;
 

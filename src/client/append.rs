@@ -13,7 +13,7 @@ use super::connection::Connection;
 use super::{Client, ClientError, RecordsOptions};
 use crate::log::{Header, Reserved};
 use crate::service::{Appended, Batch, NewRecord, Offset, Record};
-use crate::wire::extended;
+use crate::wire::v1;
 
 /// How often a batch starts over with another producer. Once is enough, unless the server is broken.
 const MAX_RESTARTS: u32 = 3;
@@ -44,8 +44,8 @@ impl Client {
     ) -> Result<(Appended, u64), ClientError> {
         let mut send = BatchSend::begin(self, &batch).await?;
         // Cloning it for a retry is cheap, since it shares the bytes of values and keys.
-        let request = extended::ProduceBatchRequest {
-            records: batch.records.into_iter().map(extended::Record::from).collect(),
+        let request = v1::ProduceBatchRequest {
+            records: batch.records.into_iter().map(v1::Record::from).collect(),
             expected_offset: batch.expected_offset.map(|offset| offset.0),
             producer: None,
         };
@@ -53,7 +53,7 @@ impl Client {
         loop {
             let producer = &send.producer;
             let call = |connection: Connection| {
-                connection.produce_batch(extended::ProduceBatchRequest {
+                connection.produce_batch(v1::ProduceBatchRequest {
                     producer: Some(producer.clone()),
                     ..request.clone()
                 })
@@ -88,7 +88,7 @@ struct BatchSend<'a> {
     client: &'a Client,
     records: Vec<NewRecord>,
     expected: Option<Offset>,
-    producer: extended::Producer,
+    producer: v1::Producer,
     n_restarts: u32,
     backoff: Backoff,
     /// The error of an attempt that may have appended the batch.
@@ -132,10 +132,7 @@ impl<'a> BatchSend<'a> {
         paused.map_err(|_| self.final_error(failed))
     }
 
-    fn acknowledged(
-        self,
-        response: &extended::ProduceBatchResponse,
-    ) -> Result<Appended, ClientError> {
+    fn acknowledged(self, response: &v1::ProduceBatchResponse) -> Result<Appended, ClientError> {
         let first = Offset(response.first_offset);
         let last = Offset(response.last_offset);
         if last.next().since(first) != self.records.len() as u64 {

@@ -11,7 +11,7 @@ use crate::log::{
     Baselines, CursorStatus, LogEntry, LogId, LogName, LogSettings, LogSummary, MissingFiles,
     Numbers, Offset, TransactionChange, TransactionOutcome,
 };
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
 /// The most ids in one request, which has to stay below the smallest limit that a server may have.
 const MAX_ASKED_IDS: usize = 1000;
@@ -35,14 +35,11 @@ impl Client {
         // A retry begins anew, because the parts have to be of one version.
         let call = |mut connection: Connection| async move {
             let only = only.map(ToString::to_string).unwrap_or_default();
-            let request = extended::GetCatalogRequest {
-                only,
-                with_transactional_ids: true,
-                ..Default::default()
-            };
+            let request =
+                v1::GetCatalogRequest { only, with_transactional_ids: true, ..Default::default() };
             let mut stream = connection.logs.get_catalog(request).await?.into_inner();
 
-            let mut logs: Vec<extended::CatalogPart> = Vec::new();
+            let mut logs: Vec<v1::CatalogPart> = Vec::new();
             let mut pages = Vec::new();
             while let Some(part) = stream.message().await? {
                 if let Some(page) = part.transactional_ids {
@@ -78,8 +75,7 @@ impl Client {
     /// the server has lost the file of its catalog.
     pub(crate) async fn list_logs_from_memory(&self) -> Result<Vec<LogSummary>, ClientError> {
         let call = |mut connection: Connection| async move {
-            let request =
-                extended::GetCatalogRequest { with_summaries: true, ..Default::default() };
+            let request = v1::GetCatalogRequest { with_summaries: true, ..Default::default() };
             let mut stream = connection.logs.get_catalog(request).await?.into_inner();
             let mut logs = Vec::new();
             while let Some(part) = stream.message().await? {
@@ -87,7 +83,7 @@ impl Client {
             }
             Ok(Response::new(logs))
         };
-        let logs: Vec<extended::LogSummary> = self.unbound().call_with_retries(call).await?;
+        let logs: Vec<v1::LogSummary> = self.unbound().call_with_retries(call).await?;
         logs.into_iter().map(|log| self.summary(log)).collect()
     }
 
@@ -96,7 +92,7 @@ impl Client {
         let mut deleted = Vec::new();
         for ids in ids.chunks(MAX_ASKED_IDS) {
             let call = |mut connection: Connection| async move {
-                let request = extended::GetCatalogRequest {
+                let request = v1::GetCatalogRequest {
                     deleted_among: ids.iter().map(LogId::to_string).collect(),
                     ..Default::default()
                 };
@@ -117,7 +113,7 @@ impl Client {
     pub(crate) async fn missing_files(&self) -> Result<MissingFiles, ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            let request = extended::ReadFramesRequest {
+            let request = v1::ReadFramesRequest {
                 log,
                 log_id,
                 only_missing_files: true,
@@ -139,7 +135,7 @@ impl Client {
     ) -> Result<SourceOutcomes, ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            let request = extended::GetOutcomesRequest { log, log_id };
+            let request = v1::GetOutcomesRequest { log, log_id };
             connection.logs.get_outcomes(request).await
         };
         let response = self.call_with_retries(call).await?;
@@ -149,7 +145,7 @@ impl Client {
     }
 }
 
-fn parse(part: extended::CatalogPart) -> Option<(LogEntry, Offset)> {
+fn parse(part: v1::CatalogPart) -> Option<(LogEntry, Offset)> {
     let name = LogName::new(&part.log).ok()?;
     let log = LogEntry::new(name, LogId::parse(&part.log_id)?, LogSettings::default());
     let mut log =

@@ -18,7 +18,7 @@ use super::wrong_port::{self, WrongPort};
 use super::{ClientConfig, ClientError, LogStatus, Refusal, RetryConfig};
 use crate::log::{LogId, LogName};
 use crate::service::{Offset, Record};
-use crate::wire::{ALLOW_UNCONFIRMED, extended, v1};
+use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
 /// A client of a server, or of a cluster. Cheap to clone; all clones share the connection.
 ///
@@ -59,7 +59,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::BadAddress`] and [`ClientError::InsecureToken`].
-    pub fn lazy(address: &str, config: ClientConfig) -> Result<Client, ClientError> {
+    pub(crate) fn lazy(address: &str, config: ClientConfig) -> Result<Client, ClientError> {
         let servers = Arc::new(Servers::new(address, &config)?);
         let address = address.to_owned();
         Ok(Client { shared: Arc::new(Shared { address, config, log: Arc::default(), servers }) })
@@ -112,7 +112,7 @@ impl Client {
 
     /// Returns the address that the client was given, or the list of them.
     #[must_use]
-    pub fn address(&self) -> &str {
+    pub(crate) fn address(&self) -> &str {
         &self.shared.address
     }
 
@@ -175,7 +175,7 @@ impl Client {
     ///
     /// # Errors
     /// No response in time, or the server failed to read its log.
-    pub async fn unconfirmed_info(&self) -> Result<LogStatus, ClientError> {
+    pub(crate) async fn unconfirmed_info(&self) -> Result<LogStatus, ClientError> {
         let call = |connection: Connection| {
             let mut request = tonic::Request::new(v1::GetLogRequest::default());
             request.metadata_mut().insert(ALLOW_UNCONFIRMED, MetadataValue::from_static("true"));
@@ -299,7 +299,7 @@ impl Client {
             v1::ListLogsRequest { only: self.shared.log.name.to_string(), ..Default::default() };
         let listed = async { connection.logs.clone().list_logs(request).await };
         let listed = self.await_response(connection, self.call_timeout(), listed).await?;
-        let log = listed.into_inner().logs.pop().and_then(extended::LogSummary::parse);
+        let log = listed.into_inner().logs.pop().and_then(v1::LogSummary::parse);
         self.shared
             .log
             .bind(&log.ok_or_else(|| AttemptFailure::Protocol("it has no log".to_owned()))?);

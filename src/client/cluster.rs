@@ -7,10 +7,10 @@ use crate::service::{ClusterChange, ClusterInfo};
 use crate::text::rollback_status::RollbackStatus;
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::display_time;
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
-impl From<&extended::ServerHealth> for ScrubStatus {
-    fn from(health: &extended::ServerHealth) -> ScrubStatus {
+impl From<&v1::ServerHealth> for ScrubStatus {
+    fn from(health: &v1::ServerHealth) -> ScrubStatus {
         ScrubStatus {
             interval_seconds: health.scrub_interval_seconds,
             completed_time: health.scrub_completed_us.map(display_time),
@@ -24,7 +24,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with the code `no_cluster` if the log isn't replicated; or a timeout.
-    pub async fn cluster(&self) -> Result<ClusterInfo, ClientError> {
+    pub(crate) async fn cluster(&self) -> Result<ClusterInfo, ClientError> {
         let call = |mut connection: Connection| async move {
             connection.cluster_calls.get_cluster(v1::GetClusterRequest {}).await
         };
@@ -47,7 +47,7 @@ impl Client {
     }
 
     /// Asks for the scrub, the damage and the safeguards.
-    pub(crate) async fn health_report(&self) -> Result<extended::GetHealthResponse, ClientError> {
+    pub(crate) async fn health_report(&self) -> Result<v1::GetHealthResponse, ClientError> {
         let call = |mut connection: Connection| async move {
             connection.logs.get_health(v1::GetHealthRequest {}).await
         };
@@ -58,7 +58,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with the code `change_refused`, and the reason in its message; or a timeout.
-    pub async fn change_cluster(&self, change: ClusterChange) -> Result<(), ClientError> {
+    pub(crate) async fn change_cluster(&self, change: ClusterChange) -> Result<(), ClientError> {
         let request = v1::ChangeClusterRequest { change: Some(change.into()) };
         let call = |mut connection: Connection| {
             let request = request.clone();

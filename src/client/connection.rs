@@ -7,10 +7,10 @@ use tonic::{IntoRequest, Request, Response, Status, Streaming};
 use super::token::CallHeaders;
 use crate::log::{LogId, LogName};
 use crate::wire::channel::Channel;
-use crate::wire::extended::cluster_client::ClusterClient;
-use crate::wire::extended::log_client::LogClient;
-use crate::wire::extended::logs_client::LogsClient;
-use crate::wire::{LOG_ID, LOG_NAME, extended};
+use crate::wire::v1::cluster_client::ClusterClient;
+use crate::wire::v1::log_client::LogClient;
+use crate::wire::v1::logs_client::LogsClient;
+use crate::wire::{LOG_ID, LOG_NAME, v1};
 
 type CallChannel = InterceptedService<Channel, CallHeaders>;
 
@@ -50,16 +50,16 @@ impl Connection {
 
     pub(super) async fn produce_batch(
         mut self,
-        request: impl IntoRequest<extended::ProduceBatchRequest>,
-    ) -> Result<Response<extended::ProduceBatchResponse>, Status> {
+        request: impl IntoRequest<v1::ProduceBatchRequest>,
+    ) -> Result<Response<v1::ProduceBatchResponse>, Status> {
         let request = self.with_log(request);
         self.logs.produce_batch(request).await
     }
 
     pub(super) async fn consume(
         mut self,
-        request: impl IntoRequest<extended::ConsumeRequest>,
-    ) -> Result<Response<extended::ConsumeResponse>, Status> {
+        request: impl IntoRequest<v1::ConsumeRequest>,
+    ) -> Result<Response<v1::ConsumeResponse>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
             true => self.logs.consume(request).await,
@@ -69,8 +69,8 @@ impl Connection {
 
     pub(super) async fn consume_batch(
         mut self,
-        request: impl IntoRequest<extended::ConsumeBatchRequest>,
-    ) -> Result<Response<Streaming<extended::ConsumeBatchResponse>>, Status> {
+        request: impl IntoRequest<v1::ConsumeBatchRequest>,
+    ) -> Result<Response<Streaming<v1::ConsumeBatchResponse>>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
             true => self.logs.consume_batch(request).await,
@@ -80,8 +80,8 @@ impl Connection {
 
     pub(super) async fn get_log(
         mut self,
-        request: impl IntoRequest<extended::GetLogRequest>,
-    ) -> Result<Response<extended::GetLogResponse>, Status> {
+        request: impl IntoRequest<v1::GetLogRequest>,
+    ) -> Result<Response<v1::GetLogResponse>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
             true => self.logs.get_log(request).await,

@@ -7,7 +7,6 @@ use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{CursorStatus, CursorUpdate, Expected, LogEntry, Offset};
 use crate::wire::codec::MAX_CURSORS;
-use crate::wire::extended;
 use crate::wire::v1::{self, cursor_update};
 
 impl Client {
@@ -109,7 +108,7 @@ fn message_of(log: String, log_id: String, update: &CursorUpdate) -> v1::CursorU
 async fn send_updates(
     mut connection: Connection,
     cursors: Vec<v1::CursorUpdate>,
-) -> Result<Response<extended::SetCursorsResponse>, Status> {
+) -> Result<Response<v1::SetCursorsResponse>, Status> {
     connection.logs.set_cursors(v1::SetCursorsRequest { cursors }).await
 }
 

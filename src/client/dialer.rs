@@ -21,10 +21,10 @@ use crate::net;
 use crate::security::tls;
 use crate::wire::channel::Channel;
 use crate::wire::coalesce::Coalescer;
-use crate::wire::extended::cluster_client::ClusterClient;
-use crate::wire::extended::log_client::LogClient;
-use crate::wire::extended::logs_client::LogsClient;
 use crate::wire::shared_write::SharedWrite;
+use crate::wire::v1::cluster_client::ClusterClient;
+use crate::wire::v1::log_client::LogClient;
+use crate::wire::v1::logs_client::LogsClient;
 
 use crate::wire::v1::{GetServersRequest, GetServersResponse};
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::connection::Connection;
 use super::{Client, ClientError};
 use crate::log::{FrameForm, Frames, Offset};
-use crate::wire::extended;
+use crate::wire::v1;
 
 /// How many large responses a backup waits for at once. `src/backup/pass/lanes.rs` sets that limit.
 const MAX_LARGE_TRANSFERS: u32 = 4;
@@ -68,10 +68,10 @@ impl Client {
         range: Range<Offset>,
         form: FrameForm,
         with_producers: bool,
-    ) -> Result<extended::ReadFramesResponse, ClientError> {
+    ) -> Result<v1::ReadFramesResponse, ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            let request = extended::ReadFramesRequest {
+            let request = v1::ReadFramesRequest {
                 log,
                 log_id,
                 offset: range.start.0,

@@ -10,7 +10,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `catalog_damaged`; or no response in time.
-    pub async fn list_groups(&self) -> Result<Vec<GroupSummary>, ClientError> {
+    pub(crate) async fn list_groups(&self) -> Result<Vec<GroupSummary>, ClientError> {
         let client = self.unbound();
         let mut groups = Vec::new();
         let mut after = String::new();
@@ -32,7 +32,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `no_such_group`; the errors of [`Client::list_groups`].
-    pub async fn describe_group(&self, name: &str) -> Result<GroupStatus, ClientError> {
+    pub(crate) async fn describe_group(&self, name: &str) -> Result<GroupStatus, ClientError> {
         let call = |mut connection: Connection| async move {
             let request = v1::GetGroupRequest { group: name.to_owned() };
             connection.logs.get_group(request).await
@@ -45,7 +45,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with `group_active`, `bad_group`, `no_such_topic` or `no_such_partition`; with
     /// `no_such_offset` for a shift. After a timeout or a lost connection it may be reset, so a shift isn't retried.
-    pub async fn reset_group(
+    pub(crate) async fn reset_group(
         &self,
         name: &str,
         topic: &LogName,
@@ -80,7 +80,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with `no_such_group` or `group_active`. After a timeout or a lost connection it may be
     /// deleted.
-    pub async fn delete_group(&self, name: &str, force: bool) -> Result<(), ClientError> {
+    pub(crate) async fn delete_group(&self, name: &str, force: bool) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
             let request = v1::DeleteGroupRequest { group: name.to_owned(), force };
             connection.logs.delete_group(request).await
@@ -94,7 +94,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with `no_such_group`, `no_such_topic` or `no_such_offset`; with `group_active` if a
     /// member consumes the topic. After a timeout or a lost connection they may be deleted.
-    pub async fn delete_group_offsets(
+    pub(crate) async fn delete_group_offsets(
         &self,
         name: &str,
         topic: &LogName,

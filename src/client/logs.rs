@@ -4,7 +4,7 @@ use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, LogSummary, Offset, SettingsChange};
-use crate::wire::extended;
+use crate::wire::v1;
 
 impl Client {
     /// Creates an empty log. If a response is lost, and the retry finds an empty log with these settings, that counts
@@ -13,13 +13,13 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with `too_many_logs`, `bad_log_settings` or `log_exists`; with `answer_lost` if such a
     /// retry finds any other log.
-    pub async fn create_log(
+    pub(crate) async fn create_log(
         &self,
         name: &LogName,
         settings: LogSettings,
     ) -> Result<LogSummary, ClientError> {
         let request =
-            extended::CreateLogRequest { log: name.to_string(), settings: Some(settings.into()) };
+            v1::CreateLogRequest { log: name.to_string(), settings: Some(settings.into()) };
         let call = |mut connection: Connection| {
             let request = request.clone();
             async move { connection.logs.create_log(request).await }
@@ -45,10 +45,10 @@ impl Client {
     ) -> Result<LogSummary, ClientError> {
         let call = |mut connection: Connection| {
             let (log, log_id) = connection.log_and_id();
-            let request = extended::ConfigureLogRequest {
+            let request = v1::ConfigureLogRequest {
                 log,
                 log_id,
-                settings: Some(extended::LogSettings::from_numbers(|key| change[key].flatten())),
+                settings: Some(v1::LogSettings::from_numbers(|key| change[key].flatten())),
                 unset: change.unset_names(),
             };
             async move { connection.logs.configure_log(request).await }
@@ -61,10 +61,10 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `no_such_log`. After a timeout or a lost connection it may be deleted.
-    pub async fn delete_log(&self, name: &LogName) -> Result<(), ClientError> {
+    pub(crate) async fn delete_log(&self, name: &LogName) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            connection.logs.delete_log(extended::DeleteLogRequest { log, log_id }).await
+            connection.logs.delete_log(v1::DeleteLogRequest { log, log_id }).await
         };
         let is_gone = |refusal: &Refusal| matches!(&*refusal.code, "no_such_log" | "log_replaced");
         self.log(name).change(call, is_gone).await.map(drop)
@@ -74,7 +74,7 @@ impl Client {
     pub(crate) async fn truncate_before(&self, before: Offset) -> Result<Offset, ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            let request = extended::TruncateLogRequest { log, log_id, before: before.0 };
+            let request = v1::TruncateLogRequest { log, log_id, before: before.0 };
             connection.logs.truncate_log(request).await
         };
         Ok(Offset(self.call_with_retries(call).await?.lowest_offset))
@@ -84,14 +84,13 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `catalog_damaged`; or no response in time.
-    pub async fn list_logs(&self) -> Result<Vec<LogSummary>, ClientError> {
+    pub(crate) async fn list_logs(&self) -> Result<Vec<LogSummary>, ClientError> {
         let client = self.unbound();
         let mut logs = Vec::new();
         let mut after = String::new();
         loop {
             let call = |mut connection: Connection| {
-                let request =
-                    extended::ListLogsRequest { after: after.clone(), ..Default::default() };
+                let request = v1::ListLogsRequest { after: after.clone(), ..Default::default() };
                 async move { connection.logs.list_logs(request).await }
             };
             let page = client.call_with_retries(call).await?;
@@ -118,16 +117,15 @@ impl Client {
         Ok(self.list_only(name).await?.server_settings.map(Into::into))
     }
 
-    async fn list_only(&self, name: &LogName) -> Result<extended::ListLogsResponse, ClientError> {
+    async fn list_only(&self, name: &LogName) -> Result<v1::ListLogsResponse, ClientError> {
         let call = |mut connection: Connection| {
-            let request =
-                extended::ListLogsRequest { only: name.to_string(), ..Default::default() };
+            let request = v1::ListLogsRequest { only: name.to_string(), ..Default::default() };
             async move { connection.logs.list_logs(request).await }
         };
         self.unbound().call_with_retries(call).await
     }
 
-    pub(super) fn summary(&self, log: extended::LogSummary) -> Result<LogSummary, ClientError> {
+    pub(super) fn summary(&self, log: v1::LogSummary) -> Result<LogSummary, ClientError> {
         log.parse().ok_or_else(|| {
             self.error(AttemptFailure::Protocol("a log has no valid name or id".to_owned()))
         })

@@ -12,7 +12,7 @@ use super::record_fingerprint::{RecordFingerprint, log_replaced};
 use super::{Client, ClientError};
 use crate::records::filter::RecordFilter;
 use crate::service::{Chunk, Header, Missing, Offset, Record};
-use crate::wire::extended;
+use crate::wire::v1;
 
 /// The range of a stream of records, and the size of its chunks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct RecordsOptions {
     pub skip_corrupt: bool,
 }
 
-type OpenStream = (Connection, Streaming<extended::ConsumeBatchResponse>);
+type OpenStream = (Connection, Streaming<v1::ConsumeBatchResponse>);
 
 /// A stream of records in offset order. If the connection breaks, it reconnects and resumes after the last record that
 /// it returned, unless the server now has a different record there.
@@ -135,7 +135,7 @@ impl Records {
         Ok(None)
     }
 
-    async fn receive(&mut self) -> Result<Option<extended::ConsumeBatchResponse>, AttemptFailure> {
+    async fn receive(&mut self) -> Result<Option<v1::ConsumeBatchResponse>, AttemptFailure> {
         if self.options.end.is_some_and(|end| self.position >= end) {
             return Ok(None);
         }
@@ -197,7 +197,7 @@ impl Records {
         connection: &Connection,
         offset: Offset,
     ) -> Result<Option<RecordFingerprint>, AttemptFailure> {
-        let request = extended::ConsumeRequest { offset: offset.0 };
+        let request = v1::ConsumeRequest { offset: offset.0 };
         let call = |connection: Connection| connection.consume(request);
         match self.client.attempt_on(connection, call).await {
             Ok(response) => Ok(response.record.map(|record| RecordFingerprint::of(&record.into()))),
@@ -238,7 +238,7 @@ impl Records {
         first.is_some() || !chunk.missing.is_empty()
     }
 
-    fn chunk(&mut self, message: extended::ConsumeBatchResponse) -> Result<Chunk, ClientError> {
+    fn chunk(&mut self, message: v1::ConsumeBatchResponse) -> Result<Chunk, ClientError> {
         let records: Vec<Record> = message.records.into_iter().map(Record::from).collect();
         let missing: Vec<Missing> = message.missing.into_iter().map(Missing::from).collect();
         let is_ordered = records.is_sorted_by(|one, next| one.offset < next.offset)
@@ -261,18 +261,16 @@ fn request(
     from: Offset,
     options: &RecordsOptions,
     filter: Option<&RecordFilter>,
-) -> extended::ConsumeBatchRequest {
-    let header = |Header { name, value }| extended::Header { name, value: value.into() };
+) -> v1::ConsumeBatchRequest {
+    let header = |Header { name, value }| v1::Header { name, value: value.into() };
     let filter =
-        filter.cloned().map(|RecordFilter { key, headers, grep, inverted_grep, .. }| {
-            extended::Filter {
-                key: key.map(Into::into),
-                headers: headers.into_iter().map(header).collect(),
-                grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
-                inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
-            }
+        filter.cloned().map(|RecordFilter { key, headers, grep, inverted_grep, .. }| v1::Filter {
+            key: key.map(Into::into),
+            headers: headers.into_iter().map(header).collect(),
+            grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
+            inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
         });
-    extended::ConsumeBatchRequest {
+    v1::ConsumeBatchRequest {
         filter,
         offset: from.0,
         end_offset: options.end.map(|end| end.0),

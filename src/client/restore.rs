@@ -5,7 +5,7 @@ use super::connection::Connection;
 use super::{Client, ClientError};
 use crate::log::copies::restore::{RestoredLog, Swap};
 use crate::log::{LogId, LogName, Offset};
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
 impl Client {
     /// Makes the checks of [`Client::begin_restore`] as if the topics' names were free, and changes nothing.
@@ -13,7 +13,7 @@ impl Client {
         &self,
         logs: &[RestoredLog],
         accept_loss: bool,
-    ) -> Result<extended::CheckRestoreResponse, ClientError> {
+    ) -> Result<v1::CheckRestoreResponse, ClientError> {
         let request = &v1::RestoreRequest { accept_loss, ..v1::RestoreRequest::of(logs) };
         let call = |mut connection: Connection| async move {
             connection.logs.check_restore(request.clone()).await
@@ -78,7 +78,7 @@ impl Client {
     }
 
     pub(crate) async fn replace_topics(&self, swap: &Swap) -> Result<(), ClientError> {
-        let request = &extended::ReplaceTopicsRequest::of(swap);
+        let request = &v1::ReplaceTopicsRequest::of(swap);
         let call = |mut connection: Connection| async move {
             connection.logs.replace_topics(request.clone()).await
         };
@@ -90,7 +90,7 @@ impl Client {
         &self,
         topics: &[(LogName, Option<LogId>)],
     ) -> Result<(), ClientError> {
-        let request = &extended::CancelRestoreRequest::of(topics);
+        let request = &v1::CancelRestoreRequest::of(topics);
         let call = |mut connection: Connection| async move {
             connection.logs.cancel_restore(request.clone()).await
         };

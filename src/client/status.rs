@@ -9,8 +9,8 @@ use tonic_types::StatusExt;
 use super::attempt::is_node_unavailable;
 use crate::log::ReadStop;
 use crate::service::{Checksums, Durability, Ends, Offset, TAKES_NO_PART};
-use crate::wire::extended;
 use crate::wire::status::details;
+use crate::wire::v1;
 
 /// The offsets, the size and the limits of a server's log, and whether it accepts appends.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,8 +53,8 @@ impl LogStatus {
     }
 }
 
-impl From<extended::GetLogResponse> for LogStatus {
-    fn from(response: extended::GetLogResponse) -> LogStatus {
+impl From<v1::GetLogResponse> for LogStatus {
+    fn from(response: v1::GetLogResponse) -> LogStatus {
         let durability = response.durability();
         LogStatus {
             lowest: Offset(response.lowest_offset),
@@ -82,8 +82,8 @@ impl From<extended::GetLogResponse> for LogStatus {
 /// Turns the status of an unavailable node into the rejection that it names. A server that is closing, or has just
 /// lost its leader, still sends its own offsets, and other nodes may have more.
 pub(super) fn reject_unconfirmed(
-    response: Response<extended::GetLogResponse>,
-) -> Result<Response<extended::GetLogResponse>, Status> {
+    response: Response<v1::GetLogResponse>,
+) -> Result<Response<v1::GetLogResponse>, Status> {
     let refusal = response.get_ref().refusal.as_ref();
     let Some(refusal) = refusal.filter(|refusal| is_node_unavailable(&refusal.code)) else {
         return Ok(response);

@@ -5,7 +5,7 @@ use super::connection::Connection;
 use super::logs::is_as_created;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, SettingsChange, TopicSummary};
-use crate::wire::extended;
+use crate::wire::v1;
 
 impl Client {
     /// Creates a topic with all its partitions, or nothing. [`LogName::partition`] names the log of each. If a
@@ -21,7 +21,7 @@ impl Client {
         settings: LogSettings,
     ) -> Result<TopicSummary, ClientError> {
         let call = |mut connection: Connection| async move {
-            let request = extended::CreateTopicRequest {
+            let request = v1::CreateTopicRequest {
                 topic: name.to_string(),
                 partitions: Some(n_partitions),
                 settings: Some(settings.into()),
@@ -75,10 +75,10 @@ impl Client {
         change: SettingsChange,
     ) -> Result<TopicSummary, ClientError> {
         let call = |mut connection: Connection| async move {
-            let request = extended::ConfigureTopicRequest {
+            let request = v1::ConfigureTopicRequest {
                 topic: name.to_string(),
                 log_id: connection.log_and_id().1,
-                settings: Some(extended::LogSettings::from_numbers(|key| change[key].flatten())),
+                settings: Some(v1::LogSettings::from_numbers(|key| change[key].flatten())),
                 unset: change.unset_names(),
                 partitions: n_partitions,
             };
@@ -95,7 +95,7 @@ impl Client {
     pub async fn delete_topic(&self, name: &LogName) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
             let (_, log_id) = connection.log_and_id();
-            let request = extended::DeleteTopicRequest { topic: name.to_string(), log_id };
+            let request = v1::DeleteTopicRequest { topic: name.to_string(), log_id };
             connection.logs.delete_topic(request).await
         };
         let is_gone =
@@ -109,7 +109,7 @@ impl Client {
     /// [`ClientError::Refused`] with `no_such_topic`; or no response in time.
     pub async fn describe_topic(&self, name: &LogName) -> Result<TopicSummary, ClientError> {
         let call = |mut connection: Connection| async move {
-            let request = extended::GetTopicRequest { topic: name.to_string() };
+            let request = v1::GetTopicRequest { topic: name.to_string() };
             connection.logs.get_topic(request).await
         };
         self.topic_summary(self.unbound().call_with_retries(call).await?)
@@ -125,7 +125,7 @@ impl Client {
         let mut after = String::new();
         loop {
             let call = |mut connection: Connection| {
-                let request = extended::ListTopicsRequest { after: after.clone(), limit: 0 };
+                let request = v1::ListTopicsRequest { after: after.clone(), limit: 0 };
                 async move { connection.logs.list_topics(request).await }
             };
             let page = client.call_with_retries(call).await?;
@@ -155,7 +155,7 @@ impl Client {
         Ok(self.log_with_id(&first.name, first.id))
     }
 
-    fn topic_summary(&self, topic: extended::Topic) -> Result<TopicSummary, ClientError> {
+    fn topic_summary(&self, topic: v1::Topic) -> Result<TopicSummary, ClientError> {
         topic.parse().ok_or_else(|| {
             self.error(AttemptFailure::Protocol("a topic has no valid name or logs".to_owned()))
         })

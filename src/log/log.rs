@@ -62,7 +62,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-pub use self::committed_log::CommittedLog;
+pub(crate) use self::committed_log::CommittedLog;
 pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
 use crate::log::base::format::record::{NewRecord, Record};
@@ -78,7 +78,7 @@ use crate::log::single::reading::view::{LogStart, View};
 use crate::log::single::writing::background_sync::BackgroundSync;
 use crate::log::single::writing::batch::Append;
 use crate::log::single::writing::group::WriteGroup;
-use crate::log::single::writing::group_commit::{GroupCommit, WhenBusy};
+use crate::log::single::writing::group_commit::GroupCommit;
 use crate::log::single::writing::writer::{Appended, WriteBuffer, Writer};
 
 /// A log that is open for appending and reading. Threads share it by reference or in an `Arc`.
@@ -141,7 +141,9 @@ impl Log {
     ///   `Failed` until it's opened again, or resumed after a full disk ([`Log::resume`]). If there was no space for
     ///   index entries, nothing was appended, and further appends are tried.
     pub fn append(&self, batch: &Append<'_>) -> Result<Appended, LogError> {
-        self.append_as(batch, WhenBusy::Block)
+        let result = self.group_commit.append(batch);
+        self.tailing_readers.wake_all();
+        result.inspect(|_| self.remove_copy_time())
     }
 
     /// Appends one record that has only a value, and returns its offset.
@@ -150,20 +152,6 @@ impl Log {
     /// The errors of [`Log::append`].
     pub fn append_value(&self, value: impl AsRef<[u8]>) -> Result<Offset, LogError> {
         Ok(self.append(&Append::new(&[NewRecord::new(value.as_ref())]))?.first_offset)
-    }
-
-    /// Like [`Log::append`], but never blocks.
-    ///
-    /// # Errors
-    /// The errors of [`Log::append`], and `Busy` if too many bytes are waiting.
-    pub fn try_append(&self, batch: &Append<'_>) -> Result<Appended, LogError> {
-        self.append_as(batch, WhenBusy::Reject)
-    }
-
-    fn append_as(&self, batch: &Append<'_>, when_busy: WhenBusy) -> Result<Appended, LogError> {
-        let result = self.group_commit.append(batch, when_busy);
-        self.tailing_readers.wake_all();
-        result.inspect(|_| self.remove_copy_time())
     }
 
     /// Removes the time from a copy that has got its first own records, since its backups would inherit that time.
@@ -182,7 +170,7 @@ impl Log {
 
     /// Appends independent batches with one write and one sync. Returns one result for each, in
     /// order, with the errors of [`Log::append`].
-    pub fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
+    pub(crate) fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
         let results = self.group_commit.append_group(batches);
         self.tailing_readers.wake_all();
         if results.iter().any(Result::is_ok) {
@@ -293,7 +281,7 @@ impl Log {
     /// Why appends are rejected: damage found when opening, an I/O error since then, or a close. `None` if they are
     /// accepted.
     #[must_use]
-    pub fn refusal(&self) -> Option<LogError> {
+    pub(crate) fn refusal(&self) -> Option<LogError> {
         self.group_commit.writer().rejection()
     }
 

@@ -21,7 +21,7 @@ use super::warning_limit::WarningLimit;
 
 /// The credentials that came with a request.
 #[derive(Clone, Copy, Default)]
-pub struct Credentials<'a> {
+pub(crate) struct Credentials<'a> {
     /// The common name of the client certificate, which TLS has verified.
     pub certificate: Option<&'a str>,
     /// The last second in which that certificate is valid, in seconds since 1970. A connection may last longer than the
@@ -79,14 +79,11 @@ pub struct Guard {
     warnings: WarningLimit,
 }
 
-/// The error for a caller that isn't authenticated. The message is for the caller; [`reason`](Self::reason) is for
-/// logs.
-#[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
-#[error("not authenticated")]
-pub struct Unauthenticated {
-    reason: Reason,
-}
+/// The error for a caller that isn't authenticated. Only the server's log gets the reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Unauthenticated;
 
+/// Why a caller isn't authenticated. No part of it comes from the caller, who could forge log lines otherwise.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 enum Reason {
     #[error("no certificate, token or password was given")]
@@ -107,22 +104,6 @@ enum Reason {
     UserMismatch,
     #[error("the subject `{ANONYMOUS}` is reserved for clients without a login")]
     Reserved,
-}
-
-/// The error for an unauthorized caller. The message is for the caller.
-#[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
-#[error("permission denied")]
-pub struct Denied;
-
-/// A rejection, as the caller sees it: without the reason.
-#[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
-pub enum Refusal {
-    /// The caller isn't authenticated.
-    #[error(transparent)]
-    Unauthenticated(#[from] Unauthenticated),
-    /// The caller isn't authorized.
-    #[error(transparent)]
-    Denied(#[from] Denied),
 }
 
 impl Guard {
@@ -206,41 +187,24 @@ impl Guard {
         self.access_list.is_some()
     }
 
-    /// Authenticates and authorizes the caller. Rejections are counted and logged.
-    ///
-    /// # Errors
-    ///
-    /// The caller isn't authenticated, or it may not do this.
-    #[doc(hidden)]
-    pub fn require(
-        &self,
-        credentials: &Credentials<'_>,
-        action: Action,
-    ) -> Result<Subject, Refusal> {
-        let attempt = Attempt { action: Some(action), ..Attempt::default() };
-        let subject = self.require_known_for(credentials, attempt)?;
-        self.authorize(&subject, action)
-            .map_err(|_| self.denied(&subject, &self.log_name, action, DenialDetails::default()))?;
-        Ok(subject)
-    }
-
-    /// Like [`Guard::require_known`], with details for the log.
-    pub(crate) fn require_known_for(
+    /// Authenticates the caller. If it has a certificate and a token, both have to be for the same subject. Rejections
+    /// are counted and logged.
+    pub(crate) fn require_known(
         &self,
         credentials: &Credentials<'_>,
         attempt: Attempt<'_>,
-    ) -> Result<Subject, Refusal> {
-        self.authenticate(credentials).map_err(|error| self.unauthenticated(error.reason, attempt))
+    ) -> Result<Subject, Unauthenticated> {
+        self.identify(credentials, now_s()).map_err(|reason| self.unauthenticated(reason, attempt))
     }
 
-    /// Like [`Guard::require_known_for`], for a caller that has tried to log in as a user. A certificate among the
+    /// Like [`Guard::require_known`], for a caller that has tried to log in as a user. A certificate among the
     /// credentials has to be that user's.
     pub(crate) fn require_user(
         &self,
         credentials: &Credentials<'_>,
         login: &Result<Session, LoginError>,
         attempt: Attempt<'_>,
-    ) -> Result<Subject, Refusal> {
+    ) -> Result<Subject, Unauthenticated> {
         identify_user(credentials, login).map_err(|reason| self.unauthenticated(reason, attempt))
     }
 
@@ -256,29 +220,7 @@ impl Guard {
         &self.log_name
     }
 
-    /// Authenticates the caller, without authorizing an action. Rejections are counted and logged.
-    ///
-    /// # Errors
-    ///
-    /// The caller isn't authenticated.
-    #[doc(hidden)]
-    pub fn require_known(&self, credentials: &Credentials<'_>) -> Result<Subject, Refusal> {
-        self.require_known_for(credentials, Attempt::default())
-    }
-
-    /// Checks again, during a stream, that the subject's credentials are valid and the action is authorized.
-    ///
-    /// # Errors
-    ///
-    /// The subject's certificate or token has expired, or the ACL has changed.
-    #[doc(hidden)]
-    pub fn require_still(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
-        self.require_unexpired(subject, action)?;
-        self.authorize(subject, action)
-            .map_err(|_| self.denied(subject, &self.log_name, action, DenialDetails::default()))
-    }
-
-    fn require_unexpired(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
+    fn require_unexpired(&self, subject: &Subject, action: Action) -> Result<(), Unauthenticated> {
         if let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject
             && now_s() >= *expires_at_s
         {
@@ -286,17 +228,6 @@ impl Guard {
             return Err(self.unauthenticated(TokenError::Expired.into(), attempt));
         }
         Ok(())
-    }
-
-    /// Authenticates the caller. If it has a certificate and a token, both have to be for the same subject.
-    ///
-    /// # Errors
-    ///
-    /// The token is bad, even if the certificate is good; the two are for different subjects; or there are no
-    /// credentials although some are required.
-    #[doc(hidden)]
-    pub fn authenticate(&self, credentials: &Credentials<'_>) -> Result<Subject, Unauthenticated> {
-        self.identify(credentials, now_s()).map_err(|reason| Unauthenticated { reason })
     }
 
     fn identify(&self, credentials: &Credentials<'_>, now_s: u64) -> Result<Subject, Reason> {
@@ -322,28 +253,8 @@ impl Guard {
         Ok(Subject::Named { name: claims.subject, expires_at_s: Some(expires_at_s) })
     }
 
-    /// Authorizes an action. Without an ACL, all are allowed.
-    ///
-    /// # Errors
-    ///
-    /// The subject may not do this.
-    #[doc(hidden)]
-    pub fn authorize(&self, subject: &Subject, action: Action) -> Result<(), Denied> {
-        // Not `allows`, which would panic if another program called this in a `LocalSet` of tokio.
-        let is_allowed = self.access_list.as_ref().is_none_or(|list| {
-            subject.name().is_some_and(|name| list.decide(name, &self.log_name, action).allowed)
-        });
-        if is_allowed { Ok(()) } else { Err(Denied) }
-    }
-
     /// Counts and logs a denial.
-    fn denied(
-        &self,
-        subject: &Subject,
-        log: &str,
-        action: Action,
-        details: DenialDetails<'_>,
-    ) -> Refusal {
+    fn denied(&self, subject: &Subject, log: &str, action: Action, details: DenialDetails<'_>) {
         self.n_denied.fetch_add(1, Ordering::Relaxed);
         // Anyone can be anonymous, and must not be able to flood the log.
         if subject.name() != Some(ANONYMOUS) || self.warnings.admit(ANONYMOUS).is_some() {
@@ -352,12 +263,11 @@ impl Guard {
             let client = client.map(|address| tracing::field::display(address.to_canonical()));
             tracing::warn!(%subject, %action, log, operations, deny_rule, client, "permission denied");
         }
-        Denied.into()
     }
 
     /// Counts and logs a failed attempt. Each protocol, reason and user has a rate limit of its own, so that a flood
     /// doesn't hide the one service that has an old password.
-    fn unauthenticated(&self, reason: Reason, attempt: Attempt<'_>) -> Refusal {
+    fn unauthenticated(&self, reason: Reason, attempt: Attempt<'_>) -> Unauthenticated {
         self.n_unauthenticated.fetch_add(1, Ordering::Relaxed);
         let Attempt { protocol, client, action, user } = attempt;
         let user = user.filter(|name| self.users.as_ref().is_some_and(|users| users.knows(name)));
@@ -373,7 +283,7 @@ impl Guard {
                 "not authenticated"
             );
         }
-        Unauthenticated { reason }.into()
+        Unauthenticated
     }
 
     /// Returns the number of authentication failures.
@@ -441,17 +351,9 @@ fn identify_user(
     Ok(Subject::Named { name: name.to_owned(), expires_at_s: credentials.certificate_expires_at_s })
 }
 
-impl Unauthenticated {
-    /// Returns the reason, for logs. No part of it comes from the caller, who could forge log lines otherwise.
-    #[must_use]
-    pub fn reason(&self) -> String {
-        self.reason.to_string()
-    }
-}
-
 /// Extracts the token from the value of an `Authorization` header, if its scheme is `Bearer` (RFC 6750).
 #[must_use]
-pub fn bearer_token(authorization: &[u8]) -> Option<&str> {
+pub(crate) fn bearer_token(authorization: &[u8]) -> Option<&str> {
     let (scheme, token) = std::str::from_utf8(authorization).ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim_matches(' '))
 }

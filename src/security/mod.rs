@@ -22,6 +22,7 @@ mod access_error;
 mod acl;
 mod exposure;
 mod file;
+pub(crate) mod for_tests;
 mod guard;
 mod identity;
 mod login;
@@ -42,37 +43,34 @@ mod verdict_cache;
 mod warning_limit;
 
 pub(crate) use access_error::{AccessError, CredentialKind};
-pub use acl::{AccessList, AccessListConfig, AccessListError};
-pub(crate) use acl::{AclLimits, PolicyAction, object_of};
+pub(crate) use acl::{AccessList, AccessListConfig};
+pub(crate) use acl::{AccessListError, AclLimits, object_of};
 pub use file::FileError;
 pub(crate) use file::MAX_BYTES as MAX_FILE_BYTES;
 pub(crate) use guard::Attempt;
-pub use guard::{Guard, GuardConfig};
+pub(crate) use guard::{Guard, GuardConfig};
 pub(crate) use identity::Identity;
 pub(crate) use login::Login;
 pub(crate) use need::{Need, Resource};
 pub(crate) use operations::{check_stored_name, is_certificate_name};
-pub use reload::Reload;
 pub(crate) use reload::reload_every;
 pub(crate) use secret::read_shared_secret;
 pub(crate) use stored::{AccessTrust, Stored};
 pub(crate) use subject::{ANONYMOUS, check_not_anonymous};
 pub(crate) use text::clean_pem;
+pub use tls::{ClientTls, ClientTlsOptions};
 pub(crate) use token::ProviderKeys;
-pub use token::{DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, TokenConfig, Verifier};
+pub(crate) use token::{DEFAULT_LEEWAY, KeyError, TokenConfig, Verifier};
+pub use users::PasswordError;
+pub(crate) use users::Users;
 pub(crate) use users::{
     LoginError, MAX_PASSWORD_BYTES, Password, ScramClient, ScramExchange, Session, new_credential,
     new_salted_password, new_user, random, read_users_file,
 };
-pub use users::{PasswordError, Users, UsersError};
 pub(crate) use warning_limit::WarningLimit;
 
-// Internals of the program, which were released as public.
-#[doc(hidden)]
-pub use self::{
-    acl::{Action, DEFAULT_MODEL, Decision, Rule},
-    guard::{Credentials, Denied, Refusal, Unauthenticated, bearer_token},
-    secret::{Secret, read_secret},
-    subject::{BadSubject, Subject, check_subject},
-    token::{Claims, MAX_TOKEN_BYTES, NewToken, SigningKey, TokenError, Unverified, issue},
-};
+pub(crate) use acl::{Action, Decision};
+pub(crate) use guard::{Credentials, bearer_token};
+pub(crate) use secret::{Secret, read_secret};
+pub(crate) use subject::{Subject, check_subject};
+pub(crate) use token::{MAX_TOKEN_BYTES, NewToken, SigningKey, TokenError, Unverified, issue};

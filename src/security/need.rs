@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::acl::{Action, PolicyAction, object_of};
+use super::acl::{Action, object_of};
 use crate::log::LogName;
 
 /// What a permission is for.
@@ -125,9 +125,9 @@ impl Need {
     }
 
     /// The actions of the policy file that meet this need. Any one of them is enough.
-    pub(super) fn actions(self) -> impl Iterator<Item = PolicyAction> {
-        use PolicyAction::{Admin, Describe, Produce};
-        let others: &[PolicyAction] = match self {
+    pub(super) fn actions(self) -> impl Iterator<Item = Action> {
+        use Action::{Admin, Describe, Produce};
+        let others: &[Action] = match self {
             Need::SeeTopic | Need::SeeSize => &[Produce, Admin, Describe],
             Need::SeeOffsets | Need::SeeGroup | Need::ListGroup => &[Describe],
             Need::SeeProducers | Need::SeeSettings => &[Produce, Admin],
@@ -135,6 +135,6 @@ impl Need {
             Need::SeeTransaction => &[Admin],
             _ => &[],
         };
-        std::iter::once(PolicyAction::from(self.action())).chain(others.iter().copied())
+        std::iter::once(self.action()).chain(others.iter().copied())
     }
 }

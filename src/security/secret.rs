@@ -9,13 +9,13 @@ use super::exposure::exposure;
 use super::file::{self, FileError};
 
 /// Secret bytes. They are never printed, and are zeroized on drop (best effort).
-pub struct Secret(Zeroizing<Vec<u8>>);
+pub(crate) struct Secret(Zeroizing<Vec<u8>>);
 
 /// Reads a secret from a file. Only its owner may have access, or the group or service that root or systemd gave it to.
 ///
 /// # Errors
 /// [`FileError`]. [`FileError::Exposed`] names the permissions that the file needs.
-pub fn read_secret(path: &Path) -> Result<Secret, FileError> {
+pub(crate) fn read_secret(path: &Path) -> Result<Secret, FileError> {
     let (secret, exposure) = read_shared_secret(path)?;
     exposure.map_or(Ok(secret), Err)
 }
@@ -30,7 +30,7 @@ pub(crate) fn read_shared_secret(path: &Path) -> Result<(Secret, Option<FileErro
 impl Secret {
     /// Returns the bytes. The caller has to make sure that they stay secret.
     #[must_use]
-    pub fn expose(&self) -> &[u8] {
+    pub(crate) fn expose(&self) -> &[u8] {
         &self.0
     }
 }

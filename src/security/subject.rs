@@ -13,7 +13,7 @@ pub(crate) const ANONYMOUS: &str = "system:anonymous";
 
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Subject {
+pub(crate) enum Subject {
     /// A caller without a name, on a server that requires none.
     Anonymous,
     /// A caller whose name was verified.
@@ -29,7 +29,7 @@ pub enum Subject {
 impl Subject {
     /// Returns the verified name, if there is one.
     #[must_use]
-    pub fn name(&self) -> Option<&str> {
+    pub(crate) fn name(&self) -> Option<&str> {
         match self {
             Subject::Anonymous => None,
             Subject::Named { name, .. } => Some(name),
@@ -62,7 +62,7 @@ pub enum BadSubject {
 /// # Errors
 ///
 /// The name is empty, longer than 256 bytes, or has control characters.
-pub fn check_subject(name: &str) -> Result<(), BadSubject> {
+pub(crate) fn check_subject(name: &str) -> Result<(), BadSubject> {
     match name {
         "" => Err(BadSubject::Empty),
         _ if name.len() > MAX_SUBJECT_BYTES => Err(BadSubject::TooLong),

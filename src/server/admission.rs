@@ -184,7 +184,7 @@ impl Admission {
             (None, None) => CredentialKind::Missing,
         };
         let subject = guard
-            .require_known_for(&credentials(remote.certificate, bearer), remote.attempt(action))
+            .require_known(&credentials(remote.certificate, bearer), remote.attempt(action))
             .map_err(|_| AccessError::Unauthenticated(sent))?;
         let identity = Some((Arc::clone(guard), remote.identity(subject, false)));
         Ok(Caller { identity, ..Caller::default() })

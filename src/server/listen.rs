@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 use super::addresses::{Addresses, GrpcEndpoint, public_address};
 use super::connection::accept_loop::AcceptLoop;
 use super::connection::extra_listeners::ExtraListeners;
-use super::kafka::{self, Broker, KafkaConfig};
+use super::kafka::{Broker, KafkaConfig};
 use super::limits::warnings::LimitWarnings;
 use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
 use crate::service::LogRegistry;
@@ -121,8 +121,8 @@ impl Server {
             http: public_address(advertised.http.as_ref(), listeners.http.as_ref()),
             grpc: public_address(advertised.grpc.as_ref(), listeners.grpc.as_ref()),
         };
-        let accept_loop = |protocol| AcceptLoop {
-            protocol,
+        let accept_loop = |protocol: Protocol| AcceptLoop {
+            protocol: protocol.as_str(),
             config: Arc::clone(&config),
             metrics: metrics.requests.connections_of(protocol),
             waits: Arc::clone(&logs.vitals.waits),
@@ -147,7 +147,7 @@ impl Server {
                 let shutdown = shutdown.clone();
                 serve_connection::serve_http(stream, Arc::clone(&router), slots, config, shutdown)
             };
-            accept_loop(Protocol::Http.as_str())
+            accept_loop(Protocol::Http)
                 .run(extra.take_with(listener), LimitWarnings::default(), serve)
                 .await;
         };
@@ -164,7 +164,7 @@ impl Server {
                 let shutdown = shutdown.clone();
                 serve_connection::serve_grpc(stream, Arc::clone(&calls), slots, config, shutdown)
             };
-            accept_loop(Protocol::Grpc.as_str())
+            accept_loop(Protocol::Grpc)
                 .run(extra.take_with(listener), LimitWarnings::default(), serve)
                 .await;
         };
@@ -207,7 +207,7 @@ impl Server {
             protocol: Protocol::Http.as_str(),
             config: Arc::clone(&config),
             // This registry is never scraped.
-            metrics: Metrics::default().requests.connections_of(Protocol::Http.as_str()),
+            metrics: Metrics::default().requests.connections_of(Protocol::Http),
             waits: Arc::default(),
             shutdown: end.clone(),
         };
@@ -230,10 +230,10 @@ async fn serve_kafka(
     extra: &ExtraListeners,
     logs: &Arc<LogRegistry>,
     metrics: &Metrics,
-    accept_loop: impl FnOnce(&'static str) -> AcceptLoop,
+    accept_loop: impl FnOnce(Protocol) -> AcceptLoop,
 ) {
     let Some(KafkaConfig { listeners, topics, groups }) = kafka else { return };
-    let accept_loop = accept_loop(kafka::PROTOCOL);
+    let accept_loop = accept_loop(Protocol::Kafka);
     let config = Arc::clone(&accept_loop.config);
     let broker = Arc::new(Broker::new(Arc::clone(logs), config, topics, groups, metrics));
 

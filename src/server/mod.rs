@@ -41,7 +41,7 @@ pub use config::{MIN_HEADER_BYTES, Protection, ServerConfig};
 pub(crate) use connection::extra_listeners::ExtraListeners;
 pub use listen::{Listeners, Server};
 pub(crate) use shutdown::watch_signals;
-pub use shutdown::{Shutdown, ShutdownTrigger, shutdown, trigger_on_signals};
+pub use shutdown::{Shutdown, ShutdownTrigger, shutdown};
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) use self::{grpc::fuzzing as fuzzing_grpc, http::fuzzing as fuzzing_http};

@@ -45,16 +45,8 @@ impl Shutdown {
     }
 }
 
-/// Requests a shutdown at the first SIGINT or SIGTERM, and ends the process at the second. Signals within 250 ms count
-/// as one. Has to be called within a Tokio runtime.
-///
-/// # Errors
-/// A signal handler can't be installed.
-pub fn trigger_on_signals(trigger: ShutdownTrigger) -> io::Result<()> {
-    watch_signals(trigger, || {})
-}
-
-/// Like [`trigger_on_signals`], and calls `before_exit` at the second signal.
+/// Requests a shutdown at the first SIGINT or SIGTERM. At the second, it calls `before_exit`, and ends the process.
+/// Signals within 250 ms count as one. Has to be called within a Tokio runtime.
 pub(crate) fn watch_signals(trigger: ShutdownTrigger, before_exit: fn()) -> io::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;

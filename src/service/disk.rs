@@ -75,7 +75,6 @@ impl DiskUse {
 
     /// Returns the disk metrics, with the high watermark.
     #[must_use]
-    #[doc(hidden)]
     pub fn figures(&self, watermarks: Option<Watermarks>) -> DiskFigures {
         DiskFigures {
             free_bytes: self.available_bytes,

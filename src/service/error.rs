@@ -23,7 +23,7 @@ pub(crate) const UPGRADE_NEEDED: &str = "upgrade_needed";
 
 /// Any failure of a call to a server's logs.
 ///
-/// Variants that a [`LogError`] has, too, print that error's message, except for [`Busy`](ServiceError::Busy).
+/// Variants that a [`LogError`] has, too, print that error's message.
 #[derive(Clone, Debug, Error)]
 pub enum ServiceError {
     /// The offset is not in the log.
@@ -257,6 +257,7 @@ impl ServiceError {
             ServiceError::TimestampAhead { timestamp_us, latest_us } => {
                 vec![("timestamp_us", *timestamp_us), ("latest_us", *latest_us)]
             }
+            ServiceError::Busy { waiting_bytes } => vec![("waiting_bytes", *waiting_bytes)],
             ServiceError::Starting { progress } => vec![
                 ("segments_done", progress.n_examined),
                 ("segments", progress.n_segments),

@@ -46,11 +46,6 @@ impl Producer {
         Ok(Producer { claim: Claim::of(stamp) })
     }
 
-    /// Whether this is an idempotency key.
-    pub(crate) const fn is_key(&self) -> bool {
-        self.claim.stamp.epoch == KEY_EPOCH
-    }
-
     /// A number that is the same for every attempt of this producer, and looks random otherwise.
     pub(crate) const fn hash_of_id(&self) -> u32 {
         let [first, second, third, fourth, ..] = self.claim.stamp.id;

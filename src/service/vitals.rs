@@ -28,7 +28,7 @@ use crate::log::{FileFault, LogName, UnsafeRemoval};
 use crate::security::tls::ServerTls;
 use crate::security::{Guard, ProviderKeys, Stored};
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
-use crate::wire::extended::{DamagedFile, ServerHealth};
+use crate::wire::v1::{DamagedFile, ServerHealth};
 
 /// The most findings that a response lists, and that get a series of their own.
 const MAX_LISTED_FINDINGS: usize = 100;

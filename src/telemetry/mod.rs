@@ -12,20 +12,16 @@ mod traces;
 
 pub use metrics::{ExpositionFormat, Metrics};
 
-// Internals of the program, which were released as public.
 pub(crate) use metrics::{
     AccessStats, BucketRequests, BucketStats, ConnectionMetrics, CursorStats, DamageStats,
     FetchMetrics, GroupStats, HealthStats, LogSetStats, NamedLogStats, PackFigures, RegistryStats,
     TransactionEnd, TransactionStats, WriterStats, standby_metrics,
 };
-#[doc(hidden)]
 pub use metrics::{
     Appends, Connection, DiskFigures, LagFigures, LogFigures, LogMetrics, MethodMetrics,
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
 pub(crate) use traces::{HttpExport, retry_policy};
-#[doc(hidden)]
 pub use traces::{
-    SPANS, TraceContext, Traces, TracesError, TracesResource, continue_from, note_answer, pass_on,
-    request_span,
+    SPANS, TraceContext, Traces, TracesResource, continue_from, note_answer, pass_on, request_span,
 };

@@ -1,12 +1,16 @@
 //! Short forms of calls that tests make often, and that the program makes in several steps.
 
 use std::ops::Deref;
+use std::path::Path;
 use std::sync::Arc;
 
 use tokio::net::TcpListener;
 
-use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
-use crate::log::{Appended, LogError};
+use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts, StoppedServer};
+use crate::log::{Appended, LogError, ResetOptions, ResetTo};
+use crate::security::{
+    AccessList, AccessListConfig, AccessListError, AclLimits, KeyError, TokenConfig, Verifier,
+};
 use crate::service::{
     Append, Batch, ClusterChange, ClusterInfo, LocalLogSet, LogHandle, LogRegistry, Logs,
     PendingAppend, Producer, Records, ServiceError,
@@ -98,5 +102,33 @@ impl Deref for LocalLogSet {
 
     fn deref(&self) -> &Logs {
         self.logs()
+    }
+}
+
+impl StoppedServer {
+    /// Verifies the node of this directory, and turns it into a single-node cluster.
+    pub fn recover(dir: &Path, name: Option<&str>) -> Result<StoppedServer, LogError> {
+        StoppedServer::verified(dir, &|_| {})?.into_new_cluster(dir, name)
+    }
+}
+
+impl ResetOptions {
+    /// A reset in all partitions.
+    pub const fn new(to: ResetTo) -> ResetOptions {
+        ResetOptions { to, partition: None, dry_run: false, force: false }
+    }
+}
+
+impl AccessList {
+    /// Loads the files, without limits on their rules.
+    pub fn open(config: AccessListConfig) -> Result<AccessList, AccessListError> {
+        AccessList::open_within(config, AclLimits::default())
+    }
+}
+
+impl Verifier {
+    /// Loads the key files.
+    pub fn new(config: TokenConfig) -> Result<Verifier, KeyError> {
+        Verifier::with_providers(config, Vec::new())
     }
 }

@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use super::status::with_code;
-use super::{extended, v1};
+use super::v1;
 use crate::log::MAX_PARTITIONS;
 use crate::text::json_record::MAX_DOCUMENT_RECORDS as MAX_RECORDS;
 
@@ -97,13 +97,13 @@ impl MessageLimits for v1::RestoreRequest {
     }
 }
 
-impl MessageLimits for extended::CancelRestoreRequest {
+impl MessageLimits for v1::CancelRestoreRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
         check_partitions(RecordCount::decode(message).map_err(malformed)?.records.len())
     }
 }
 
-impl MessageLimits for extended::ReplaceTopicsRequest {
+impl MessageLimits for v1::ReplaceTopicsRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
         let counts = ReplacementCounts::decode(message).map_err(malformed)?;
         check_partitions(counts.logs.len().max(counts.live.len()))
@@ -167,13 +167,7 @@ impl MessageLimits for v1::ConfigureLogRequest {
     }
 }
 
-impl MessageLimits for extended::ConfigureLogRequest {
-    fn check(message: &[u8]) -> Result<(), Status> {
-        v1::ConfigureLogRequest::check(message)
-    }
-}
-
-impl MessageLimits for extended::ConfigureTopicRequest {
+impl MessageLimits for v1::ConfigureTopicRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
         v1::ConfigureLogRequest::check(message)
     }
@@ -219,13 +213,7 @@ struct HeaderCount {
     headers: Vec<()>,
 }
 
-impl MessageLimits for extended::ProduceBatchRequest {
-    fn check(message: &[u8]) -> Result<(), Status> {
-        v1::ProduceBatchRequest::check(message)
-    }
-}
-
-impl MessageLimits for extended::ConsumeBatchRequest {
+impl MessageLimits for v1::ConsumeBatchRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
         if message.len() > 64 << 10 {
             return Err(bad_filter("the filter is longer than 64 KiB"));
@@ -239,29 +227,24 @@ pub(crate) fn bad_filter(reason: &str) -> Status {
     with_code(Code::InvalidArgument, "bad_filter", reason, "correct the filter")
 }
 
-/// Lists the messages of a module that are decoded without a check.
+/// Lists the messages that are decoded without a check.
 macro_rules! no_limits {
-    ($module:ident: $($message:ident),*) => { $(impl MessageLimits for $module::$message {})* };
+    ($($message:ident),*) => { $(impl MessageLimits for v1::$message {})* };
 }
 
 no_limits! {
-    v1: AbortTransactionRequest, AbortTransactionResponse, BeginRestoreResponse, BucketRequest, BucketStatus,
-    ChangeClusterRequest, ChangeClusterResponse, ConsumeBatchRequest, ConsumeBatchResponse,
-    ConsumeRequest, ConsumeResponse, CreateLogRequest, DeleteCursorRequest, DeleteCursorResponse,
+    AbortTransactionRequest, AbortTransactionResponse, BeginRestoreResponse, BucketRequest, BucketStatus, CatalogPart,
+    ChangeClusterRequest, ChangeClusterResponse, CheckRestoreResponse, ConsumeBatchResponse, ConsumeRequest,
+    ConsumeResponse, CreateLogRequest, CreateTopicRequest, DeleteCursorRequest, DeleteCursorResponse,
     DeleteGroupOffsetsRequest, DeleteGroupRequest, DeleteGroupResponse, DeleteLogRequest, DeleteLogResponse,
-    DeleteTopicRequest, DeleteTopicResponse, GetClusterRequest, GetClusterResponse, GetGroupRequest, GetHealthRequest,
-    GetLogRequest, GetLogResponse, GetOutcomesRequest, GetOutcomesResponse, GetRollbackRequest, GetRollbackResponse,
-    GetServersRequest, GetServersResponse, GetTopicRequest, ListCursorsRequest, ListCursorsResponse, ListGroupsRequest,
-    ListGroupsResponse, ListLogsRequest, ListLogsResponse, ListTopicsRequest, ListTransactionsRequest,
-    ListTransactionsResponse, LogSummary, ProduceBatchResponse, ProduceResponse, ReadFramesRequest, ReadFramesResponse,
-    ResetGroupOffsetsRequest, ResetGroupRequest, ResetGroupResponse, RestoreChunk, RestoreResponse, SetCursorsResponse,
-    TakeOverPreview, TruncateLogRequest, TruncateLogResponse
-}
-no_limits! {
-    extended: BucketStatus,
-    CatalogPart, CheckRestoreResponse, ConsumeBatchResponse, CreateLogRequest, CreateTopicRequest, GetCatalogRequest,
-    GetHealthResponse, GetLogResponse, Group, ListCursorsResponse, ListLogsResponse, ListTopicsResponse, LogSummary,
-    ProduceBatchResponse, ReadFramesRequest, ReadFramesResponse, SetCursorsResponse, Topic
+    DeleteTopicRequest, DeleteTopicResponse, GetCatalogRequest, GetClusterRequest, GetClusterResponse,
+    GetGroupRequest, GetHealthRequest, GetHealthResponse, GetLogRequest, GetLogResponse, GetOutcomesRequest,
+    GetOutcomesResponse, GetRollbackRequest, GetRollbackResponse, GetServersRequest, GetServersResponse,
+    GetTopicRequest, Group, ListCursorsRequest, ListCursorsResponse, ListGroupsRequest, ListGroupsResponse,
+    ListLogsRequest, ListLogsResponse, ListTopicsRequest, ListTopicsResponse, ListTransactionsRequest,
+    ListTransactionsResponse, LogSummary, ProduceBatchResponse, ProduceResponse, ReadFramesRequest,
+    ReadFramesResponse, ResetGroupOffsetsRequest, ResetGroupRequest, ResetGroupResponse, RestoreChunk,
+    RestoreResponse, SetCursorsResponse, TakeOverPreview, Topic, TruncateLogRequest, TruncateLogResponse
 }
 
 #[cfg(test)]
@@ -275,7 +258,8 @@ mod tests {
             ..v1::Record::default()
         };
         let records = vec![record; n_records];
-        v1::ProduceBatchRequest { records, expected_offset: Some(7) }.encode_to_vec()
+        v1::ProduceBatchRequest { records, expected_offset: Some(7), producer: None }
+            .encode_to_vec()
     }
 
     #[test]

@@ -20,10 +20,6 @@ pub(crate) const LOG_NAME: &str = "proglog-log";
 pub(crate) const LOG_ID: &str = "proglog-log-id";
 
 /// The messages and the gRPC service of `proto/log/v1/log.proto`, generated.
-///
-/// This module stays as version 0.1.6 released it, since a new field or method would break programs. It lacks some of
-/// the file's messages, fields and methods, such as `ProduceBatchRequest.producer` and the methods for topics, groups
-/// and transactions. Use [`crate::client::Client`] for those, or generate your own code from the file.
 #[allow(
     missing_docs,
     clippy::all,
@@ -36,21 +32,6 @@ pub mod v1 {
     /// The encoded `google.protobuf.FileDescriptorSet` of these messages, for reflection.
     pub const FILE_DESCRIPTOR_SET: &[u8] =
         include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
-}
-
-/// [`v1`] with all messages, fields and methods, for the server and the client.
-#[allow(
-    dead_code,
-    missing_docs,
-    unreachable_pub,
-    clippy::all,
-    clippy::too_many_lines,
-    reason = "generated; the .proto file has the documentation"
-)]
-pub(crate) mod extended {
-    pub(crate) use super::v1::*;
-
-    include!(concat!(env!("OUT_DIR"), "/extended/log.v1.rs"));
 }
 
 /// The messages and the gRPC service of `proto/cluster/v1/peers.proto`, generated.

@@ -9,8 +9,8 @@ use std::alloc::System;
 use std::sync::Arc;
 
 use proglog::log::{Append, Log, LogConfig, NewRecord, Offset, SyncPolicy};
-use proglog::service::{self, ProgressNote};
-use proglog::telemetry::Metrics;
+use proglog::testing::service::{self, ProgressNote};
+use proglog::testing::telemetry::Metrics;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]

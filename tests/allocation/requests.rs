@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use proglog::log::SyncPolicy;
-use proglog::server::{self, Listeners, ServerConfig};
-use proglog::service::{LocalLogSet, LogRegistry};
+use proglog::testing::server::{self, Listeners, ServerConfig};
+use proglog::testing::service::{LocalLogSet, LogRegistry};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 

@@ -8,6 +8,7 @@ use proglog::log::{
     CommitPolicy, Consent, Log, LogConfig, LogError, LogReader, Offset, Record, SyncPolicy,
     Verdict, repair,
 };
+use proglog::testing::private_methods::*;
 
 use crate::disk::{Disk, Fault};
 use crate::support::{

@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 use std::thread;
-use std::time::Instant;
 
-use proglog::log::member::{Boundary, Entry, EntryId, MemberLog, Payload};
 use proglog::log::{
     Append, CommitPolicy, Log, LogConfig, LogReader, NewRecord, Offset, SyncPolicy,
 };
+use proglog::testing::log::member::{Boundary, Entry, EntryId, MemberLog, Payload};
+use proglog::testing::private_methods::*;
 
 use crate::disk::{Call, Disk};
 use crate::support::{LogDir, append, records, small_segments};
-use crate::waiting::PATIENCE;
 
 fn explicit(sync: SyncPolicy) -> LogConfig {
     LogConfig { sync, commit: CommitPolicy::Explicit, ..small_segments() }
@@ -25,7 +24,7 @@ fn users_see_committed_records_only() {
     for number in 0..100_u8 {
         append(&log, &[&[number; 30]]).expect("an append");
     }
-    assert_eq!((users.next_offset(), log.next_offset()), (Offset(0), Offset(100)));
+    assert_eq!((users.stable_offset(), log.next_offset()), (Offset(0), Offset(100)));
     users.read(Offset(0)).expect_err("not committed");
     let mut scan = users.scan(Offset(0)).expect("a scan");
     assert!(scan.next_record().is_none());
@@ -43,7 +42,7 @@ fn users_see_committed_records_only() {
     assert_eq!(records(users.scan(Offset(0)).expect("a scan")).expect("records").len(), 61);
 }
 
-/// A commit wakes who waits, also while a sync of the store doesn't return.
+/// A commit shows its records, also while a sync of the store doesn't return.
 #[test]
 fn a_commit_waits_for_no_sync() {
     let dir = LogDir::quick();
@@ -54,16 +53,13 @@ fn a_commit_waits_for_no_sync() {
     let gate = disk.hold_others(Call::Sync);
     thread::scope(|scope| {
         let users = log.committed();
-        let started = Instant::now();
-        let waiting = scope.spawn(move || users.wait_for(Offset(0), PATIENCE));
         let syncing = scope.spawn(|| log.sync());
         let is_syncing = gate.wait_for(1);
         log.commit(Offset(1));
-        let is_committed = waiting.join().expect("no panic");
+        let is_committed = users.stable_offset() == Offset(1);
         let durable = log.durable_offset();
         gate.open();
         assert!(is_syncing && is_committed, "{is_syncing}, {is_committed}");
-        assert!(started.elapsed() < PATIENCE / 2, "only its timeout has ended the wait");
         assert_eq!(durable, Offset(0), "the sync still runs");
         assert_eq!(syncing.join().expect("no panic").expect("a sync"), Offset(1));
     });

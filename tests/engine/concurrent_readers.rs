@@ -10,11 +10,12 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use proglog::log::fs::{FileSystem, LockKind, OsFileSystem};
-use proglog::log::{
+use proglog::testing::log::fs::{FileSystem, LockKind, OsFileSystem};
+use proglog::testing::log::{
     Consent, EntryState, Log, LogConfig, LogError, LogReader, Offset, PackOptions, Scan,
     dump_index, repair, verify_on,
 };
+use proglog::testing::private_methods::*;
 
 use crate::disk::{Call, Disk};
 use crate::support::{

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::thread;
 
 use proglog::log::{Append, CommitPolicy, Log, LogConfig, LogError, NewRecord, Offset, SyncPolicy};
-use proglog::log::{Verdict, verify_on};
+use proglog::testing::log::{Verdict, verify_on};
+use proglog::testing::private_methods::*;
 
 use crate::memory::Memory;
 use crate::support::{records, values};

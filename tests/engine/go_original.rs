@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use proglog::log::{
+use proglog::testing::log::{
     Append, Consent, CorruptReason, FindingKind, Header, Log, LogConfig, LogError, LogReader,
     NewRecord, Offset, Position, Record, RepairStep, TornTail, Verdict, plan_repair, repair,
 };
+use proglog::testing::private_methods::*;
 use serde_json::Value;
 
 use crate::support::{
@@ -210,7 +211,7 @@ fn assert_gap_reads(read: impl Fn(Offset) -> Result<Record, LogError>, wanted: &
 #[test]
 fn a_gap_is_given_up_only_with_consent() {
     let dir = LogDir::copy_of(&fixture("crashed-gap").join("log"));
-    assert!(plan_repair(&dir.path()).expect("a plan").loses_data());
+    assert!(plan_repair(&dir.path()).expect("a plan").steps.iter().any(|step| step.loses_data()));
     let repaired = repair(&dir.path(), Consent::Lossless).expect("a repair");
     assert!(repaired.left.iter().any(RepairStep::loses_data), "{repaired:?}");
     assert_eq!(verify(&dir.path()).verdict(), Verdict::Damaged);

@@ -12,7 +12,8 @@ use proglog::log::{
     CatalogReader, CursorUpdate, Expected, Log, LogConfig, LogError, LogName, LogSet, LogSettings,
     Offset, SyncPolicy,
 };
-use proglog::service::{LocalLogSet, LocalLogSetConfig};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{LocalLogSet, LocalLogSetConfig};
 
 use crate::disk::{Call, Disk, Fault};
 use crate::power_cuts::for_each_outcome;

@@ -9,10 +9,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 
-use proglog::log::fs::{
+use proglog::testing::log::fs::{
     Access, DirEntry, DirLock, FileId, FileSystem, LockKind, Mapping, OsFileSystem, StorageFile,
 };
-use proglog::log::{CommitPolicy, Consent, Log, LogConfig, LogError, LogReader, Offset, repair_on};
+use proglog::testing::log::{
+    CommitPolicy, Consent, Log, LogConfig, LogError, LogReader, Offset, repair_on,
+};
+use proglog::testing::private_methods::*;
 use tempfile::TempDir;
 
 use crate::support::{LogDir, append, damage, records, small_segments};

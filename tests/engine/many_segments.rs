@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use proglog::log::{Append, LogConfig};
 use proglog::log::{Log, LogError, LogReader, NewRecord, Offset, SyncPolicy};
+use proglog::testing::private_methods::*;
 
 use crate::disk::Disk;
 use crate::support::{

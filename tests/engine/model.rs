@@ -4,6 +4,7 @@ use proglog::log::{
     Append, Appended, CommitPolicy, Log, LogConfig, LogError, NewRecord, Offset, Record, Recovery,
     SyncPolicy, Verdict,
 };
+use proglog::testing::private_methods::*;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::RngSeed;

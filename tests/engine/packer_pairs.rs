@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use proglog::log::{CursorUpdate, Expected, Header, Log, LogConfig, LogName, LogSettings, Offset};
-use proglog::service::{
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{
     Batch, DiskUse, DiskWatch, LocalLogSet, LocalLogSetConfig, LogHandle, NewRecord, ScanLimits,
     ServiceError, Watermarks,
 };

@@ -13,6 +13,7 @@ use proglog::log::{
     Append, CommitPolicy, Header, Log, LogConfig, LogError, NewRecord, Offset, PackOptions, Record,
     SyncPolicy,
 };
+use proglog::testing::private_methods::*;
 
 use crate::support::{LogDir, records, seed, snapshot, verify};
 

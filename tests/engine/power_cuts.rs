@@ -13,6 +13,7 @@ use std::time::Duration;
 use proglog::log::{
     Commit, Log, LogConfig, LogError, Observer, ObserverHandle, Offset, Recovery, SyncPolicy,
 };
+use proglog::testing::private_methods::*;
 
 use crate::after_power_cut::{DiskContent, Survivors};
 use crate::disk::{Call, Disk, Fault};

@@ -5,6 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 
 use proglog::log::{Log, LogConfig, LogError, Verdict};
+use proglog::testing::private_methods::*;
 
 use crate::disk::{Call, Disk};
 use crate::support::{LogDir, append, read_all, verify};

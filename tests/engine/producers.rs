@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use proglog::log::fs::{FileSystem, OsFileSystem};
 use proglog::log::{Log, LogConfig, LogName, LogSettings, Offset, SyncPolicy};
-use proglog::service::{
+use proglog::testing::log::fs::{FileSystem, OsFileSystem};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{
     Batch, LocalLogSet, LocalLogSetConfig, NewRecord, PendingAppend, Producer, Receipt,
     ServiceError,
 };

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
-use proglog::log::{
+use proglog::testing::log::{
     Append, Consent, FindingKind, Log, LogConfig, LogError, LogReader, NewRecord, Offset,
     RepairStep, Report, Verdict, plan_repair, repair, repair_on,
 };
@@ -36,7 +36,7 @@ fn assert_intact(dir: &LogDir) -> Report {
 fn an_intact_log_needs_no_repair() {
     let dir = build(&small_segments(), N_RECORDS);
     let before = snapshot(&dir.path());
-    assert!(plan_repair(&dir.path()).expect("a plan").is_empty());
+    assert!(plan_repair(&dir.path()).expect("a plan").steps.is_empty());
     let repaired = repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
     assert!(repaired.done.is_empty() && repaired.left.is_empty(), "{repaired:?}");
     assert_eq!(repaired.quarantine, None);
@@ -57,7 +57,7 @@ fn a_plan_changes_nothing_and_a_lossless_repair_loses_nothing() {
     let before = snapshot(&dir.path());
     let plan = plan_repair(&dir.path()).expect("a plan");
     assert!(snapshot(&dir.path()) == before, "the plan changed something");
-    assert!(!plan.loses_data(), "{plan:?}");
+    assert!(!plan.steps.iter().any(|step| step.loses_data()), "{plan:?}");
     let cuts = |step: &RepairStep| matches!(step, RepairStep::CutTornTail(torn) if torn.offset == Offset(N_RECORDS));
     assert!(plan.steps.iter().any(cuts), "{plan:?}");
     let rebuilds =

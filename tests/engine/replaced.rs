@@ -6,6 +6,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use proglog::log::{CommitPolicy, Log, LogConfig, LogError, LogReader, Offset, Scan};
+use proglog::testing::private_methods::*;
 
 use crate::support::{LogDir, append, build, build_and_kill, records, small_segments, value_at};
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use proglog::log::{
     CommitPolicy, Log, LogConfig, LogError, LogReader, Offset, SyncPolicy, Verdict,
 };
+use proglog::testing::private_methods::*;
 
 use crate::disk::{Call, Disk, Fault};
 use crate::support::{LogDir, append, read_all, records, small_segments, verify};

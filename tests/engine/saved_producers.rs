@@ -4,12 +4,13 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use proglog::log::fs::{FileSystem, OsFileSystem};
 use proglog::log::{
     Append, CommitPolicy, Consent, Log, LogConfig, LogName, LogSettings, Offset, PackOptions,
     SyncPolicy, repair,
 };
-use proglog::service::{
+use proglog::testing::log::fs::{FileSystem, OsFileSystem};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{
     Batch, LocalLogSet, LocalLogSetConfig, LogHandle, NewRecord, Producer, ServiceError,
 };
 use tokio::runtime::Runtime;

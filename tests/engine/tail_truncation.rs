@@ -7,6 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use proglog::log::{CommitPolicy, Log, LogConfig, LogError, Offset, Record, SyncPolicy};
+use proglog::testing::private_methods::*;
 use prost::Message;
 
 use crate::after_power_cut::Survivors;

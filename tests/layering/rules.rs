@@ -89,7 +89,18 @@ const LAYERS: [(&str, &[&str]); 22] = [
     ),
     (
         "testing",
-        &["cli", "server", "client", "cluster", "service", "log", "wire", "security", "telemetry"],
+        &[
+            "fuzzing",
+            "cli",
+            "server",
+            "client",
+            "cluster",
+            "service",
+            "log",
+            "wire",
+            "security",
+            "telemetry",
+        ],
     ),
 ];
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use proglog::cluster::simulation::{StoredRights, purged_and_applied};
+use proglog::testing::cluster::simulation::{StoredRights, purged_and_applied};
 use tokio::time::sleep;
 
 use crate::cases::{THREE, begin, run};

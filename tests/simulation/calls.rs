@@ -4,8 +4,8 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use proglog::cluster::Node;
-use proglog::service::ServiceError;
+use proglog::testing::cluster::Node;
+use proglog::testing::service::ServiceError;
 use tokio::task::spawn_local;
 
 use crate::cluster::{Cluster, TIMEOUT};

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use proglog::service::{ClusterChange, ServerRole};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{ClusterChange, ServerRole};
 
 use crate::cluster::Cluster;
 use crate::memory_disk::End;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::log::LogName;
-use proglog::service::{self, LogHandle, NewRecord, Offset, ServiceError};
+use proglog::testing::service::{self, LogHandle, NewRecord, Offset, ServiceError};
 
 use crate::history::{Batch, Found, Response};
 use crate::pace::{self, Pace};

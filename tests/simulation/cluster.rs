@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::Node;
-use proglog::service::{LogHandle, ServerRole};
+use proglog::testing::cluster::Node;
+use proglog::testing::service::{LogHandle, ServerRole};
 use turmoil::Sim;
 
 use crate::entropy;

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::Node;
-use proglog::cluster::simulation::pack;
 use proglog::log::{Header, LogName, LogSettings, PackOptions};
-use proglog::service::{Batch, LogHandle, NewRecord, Offset, Record, ScanLimits, ServiceError};
+use proglog::testing::cluster::Node;
+use proglog::testing::cluster::simulation::pack;
+use proglog::testing::service::{
+    Batch, LogHandle, NewRecord, Offset, Record, ScanLimits, ServiceError,
+};
 use tokio::time::timeout;
 
 use crate::key_updates::{self, LOG, key_at, value_at};

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use proglog::log::LogError;
-use proglog::service::{ClusterChange, ServerInfo, ServerRole, ServiceError};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{ClusterChange, ServerInfo, ServerRole, ServiceError};
 
 use crate::cluster::{Cluster, TIMEOUT};
 use crate::world::Order;

@@ -1,4 +1,4 @@
-//! Whole clusters in one thread: the nodes of `proglog::cluster` on simulated disks, with a simulated network and
+//! Whole clusters in one thread: the nodes of `proglog::testing::cluster` on simulated disks, with a simulated network and
 //! clock. One number, the seed, determines everything that happens, so each failure can be repeated.
 //!
 //! - `random_faults`: many clusters, each with faults of its own

@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use proglog::cluster::Node;
 use proglog::log::{CursorUpdate, Expected, LogId, LogName, LogSettings};
-use proglog::service::{Batch, NewRecord, Offset, Producer, ServiceError};
+use proglog::testing::cluster::Node;
+use proglog::testing::service::{Batch, NewRecord, Offset, Producer, ServiceError};
 use tokio::time::timeout;
 
 use crate::log_owner::{Answer, CURSOR, Call, Owner, summary};

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use proglog::service::ClusterChange;
+use proglog::testing::service::ClusterChange;
 
 use crate::cluster::Cluster;
 use crate::firewall::MTU;

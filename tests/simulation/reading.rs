@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use proglog::service::{LogHandle, Offset, ScanLimits, ServiceError};
+use proglog::testing::service::{LogHandle, Offset, ScanLimits, ServiceError};
 
 use crate::history::Records;
 use crate::transactions::{Output, Reading};

@@ -10,12 +10,15 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use proglog::cli::simulation::{Registry, TopicRestore};
-use proglog::cluster::Node;
-use proglog::cluster::simulation::pack;
-use proglog::log::fs::FileSystem;
-use proglog::log::{self, CatalogReader, LogConfig, LogName, LogSet, LogSettings, PackOptions};
-use proglog::service::{Batch, NewRecord, Offset, Record, ScanLimits, ServiceError};
+use proglog::testing::cluster::Node;
+use proglog::testing::cluster::simulation::pack;
+use proglog::testing::log::fs::FileSystem;
+use proglog::testing::log::{
+    self, CatalogReader, LogConfig, LogName, LogSet, LogSettings, PackOptions,
+};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{Batch, NewRecord, Offset, Record, ScanLimits, ServiceError};
+use proglog::testing::simulation::{Registry, TopicRestore};
 use serde_json::{Value, json};
 use tokio::task::spawn_local;
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cli::simulation::TopicRestore;
-use proglog::cluster::Node;
-use proglog::service::{Offset, ServiceError};
+use proglog::testing::cluster::Node;
+use proglog::testing::service::{Offset, ServiceError};
+use proglog::testing::simulation::TopicRestore;
 
 use crate::cases::{THREE, run};
 use crate::cluster::Cluster;

@@ -2,7 +2,7 @@
 
 use std::process::{Child, Command, Stdio};
 
-use proglog::cli::simulation::failed_safety_check;
+use proglog::testing::simulation::failed_safety_check;
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;

@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cli::simulation::serve_kafka;
-use proglog::cluster::simulation::{Machine, start_node_behind, start_node_with_bucket};
-use proglog::cluster::{Node, NodeConfig, Peer, Seeds, Timing};
 use proglog::log::{LogConfig, LogError, LogName};
-use proglog::service::{
+use proglog::testing::cluster::simulation::{Machine, start_node_behind, start_node_with_bucket};
+use proglog::testing::cluster::{Node, NodeConfig, Peer, Seeds, Timing};
+use proglog::testing::service::{
     DiskUse, DiskWatch, LogHandle, Offset, Packing, ProgressNote, Retention, ServiceError,
     Watermarks,
 };
+use proglog::testing::simulation::serve_kafka;
 use tokio::task::spawn_local;
 use tokio::time::sleep;
 use turmoil::net::TcpListener;

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::Node;
 use proglog::log::LogName;
-use proglog::service::{Offset, ServiceError};
+use proglog::testing::cluster::Node;
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{Offset, ServiceError};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 

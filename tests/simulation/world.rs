@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
-use proglog::cluster::Node;
-use proglog::service::ClusterChange;
+use proglog::testing::cluster::Node;
+use proglog::testing::service::ClusterChange;
 use tokio::sync::Notify;
 
 use crate::bucket::Backup;

@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use proglog::security::tls::IdentityFiles;
-use proglog::security::{NewToken, SigningKey, issue};
+use proglog::testing::security::{NewToken, SigningKey, issue};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, PKCS_ED25519,

@@ -4,10 +4,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 
-use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
-use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{LocalLogSet, LocalLogSetConfig, LogRegistry};
 use proglog::testing::FakeLog;
+use proglog::testing::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
+use proglog::testing::server::{self, Listeners, ServerConfig, ShutdownTrigger};
+use proglog::testing::service::{LocalLogSet, LocalLogSetConfig, LogRegistry};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinHandle;

@@ -11,7 +11,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use proglog::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, Mapping, StorageFile};
+use proglog::testing::log::fs::{
+    Access, DirEntry, DirLock, FileSystem, LockKind, Mapping, StorageFile,
+};
 
 /// How much of a file can be mapped.
 const MAPPED_BYTES: usize = 80 << 10;

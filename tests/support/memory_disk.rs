@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use proglog::log::fs::{
+use proglog::testing::log::fs::{
     Access, DirEntry, DirLock, FileId, FileSystem, LockKind, Mapping, StorageFile,
 };
 

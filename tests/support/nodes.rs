@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use proglog::cluster::{Node, NodeConfig, Peer, Seeds, Timing};
 use proglog::log::{LogConfig, LogError, Offset};
-use proglog::service::{Batch, LogHandle, NewRecord, ProgressNote, ScanLimits, ServiceError};
-use proglog::telemetry::{ExpositionFormat, Metrics};
+use proglog::testing::cluster::{Node, NodeConfig, Peer, Seeds, Timing};
+use proglog::testing::service::{
+    Batch, LogHandle, NewRecord, ProgressNote, ScanLimits, ServiceError,
+};
+use proglog::testing::telemetry::{ExpositionFormat, Metrics};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 

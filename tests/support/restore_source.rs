@@ -5,11 +5,13 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use proglog::log::fs::FileSystem;
 use proglog::log::{
     Append, CatalogReader, CursorUpdate, LogConfig, LogName, LogSet, LogSettings, NewRecord,
     Offset, PackOptions,
 };
+use proglog::testing::log::fs::FileSystem;
+#[allow(unused_imports, reason = "unit tests include this file, too")]
+use proglog::testing::private_methods::*;
 
 pub(crate) const CURSOR: &str = "reader";
 

@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use proglog::client::{Client, ClientConfig, RecordsOptions, RetryConfig};
-use proglog::service::{Batch, NewRecord, Offset, ServerRole};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{Batch, NewRecord, Offset, ServerRole};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -15,8 +15,7 @@ use crate::log::{CatalogError, LogName, LogSettings, Offset};
 use crate::service::Retention;
 use crate::text::time::now_us;
 use crate::text::words::named;
-use crate::wire::extended::CheckRestoreResponse;
-use crate::wire::v1::RestoreDisk;
+use crate::wire::v1::{CheckRestoreResponse, RestoreDisk};
 
 /// How long a restore waits for disk space, and how often it asks. The nodes of a cluster take a few seconds to free
 /// the space of a topic that has just been deleted.

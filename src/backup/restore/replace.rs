@@ -30,7 +30,7 @@ use crate::backup::observer::Observer;
 use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{MAX_PAUSE, RestoredLog, Swap};
 use crate::log::{GroupSummary, LogId, LogName};
-use crate::wire::extended::CheckRestoreResponse;
+use crate::wire::v1::CheckRestoreResponse;
 
 /// A pass that is this short leaves so few records that the next one fits into a pause.
 const SHORT_PASS: Duration = Duration::from_secs(1);

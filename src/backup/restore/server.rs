@@ -9,8 +9,7 @@ use crate::log::copies::restore::{RestoredLog, Swap};
 use crate::log::{
     Frames, GroupSummary, LogEntry, LogId, LogName, LogSummary, Offset, TopicSummary,
 };
-use crate::wire::extended::CheckRestoreResponse;
-use crate::wire::v1::RestoreChunk;
+use crate::wire::v1::{CheckRestoreResponse, RestoreChunk};
 
 /// A server or a cluster. Each request blocks, and does what the method of [`Client`](crate::client::Client) with its
 /// name does. A `LogEntry` stands for the log with its id.

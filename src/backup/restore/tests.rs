@@ -18,8 +18,7 @@ use crate::log::{
     Append, CatalogReader, Frames, GroupSummary, LogConfig, LogEntry, LogId, LogName, LogSet,
     LogSettings, LogSummary, NewRecord, Offset, SyncPolicy, TopicSummary,
 };
-use crate::wire::extended::{CheckRestoreResponse, ConnectedProducer};
-use crate::wire::v1::RestoreChunk;
+use crate::wire::v1::{CheckRestoreResponse, ConnectedProducer, RestoreChunk};
 
 fn topic() -> LogName {
     LogName::new("t").unwrap()

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use super::{BACKUP, End, MemoryDisk, Random, grow, with_options};
 use crate::backup::{BackupError, Options};
+use crate::log::for_tests::verify_on;
 use crate::log::fs::{Access, FileSystem};
-use crate::log::{CatalogReader, Log, LogConfig, LogName, LogSet, Offset, Verdict, verify_on};
+use crate::log::{CatalogReader, Log, LogConfig, LogName, LogSet, Offset, Verdict};
 
 fn back_up(source: &Path, disk: &MemoryDisk, prunes: bool) -> Result<(), BackupError> {
     let options = &Options { prunes, ..Options::default() };

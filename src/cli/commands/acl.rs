@@ -22,7 +22,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
 use crate::security::{
-    AccessList, AccessListConfig, AclLimits, Decision, PolicyAction, check_subject, object_of,
+    AccessList, AccessListConfig, AclLimits, Action, Decision, check_subject, object_of,
 };
 
 const EXAMPLES: &str = "\
@@ -93,7 +93,7 @@ struct CheckArgs {
 
     /// The action: produce, consume, admin, metrics, describe
     #[arg(value_name = "ACT", value_parser = action)]
-    action: PolicyAction,
+    action: Action,
 
     /// The server's name for the default log, @default, in the policy
     #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
@@ -137,16 +137,16 @@ fn check(mut args: CheckArgs, context: &Context, out: &mut impl Write) -> anyhow
         policy_file: args.files.acl_policy_file.clone(),
         model_file: args.files.acl_model_file.clone(),
     };
-    let limits = AclLimits { forbids_deny: args.stored_access, ..AclLimits::default() };
+    let limits = AclLimits { forbids_deny: args.stored_access };
     // Command error `acl`: The policy file or its model can't be used, or rules can't be exported or imported. The
     // message names the place.
     let list = AccessList::open_within(config, limits)
         .map_err(|error| Failure::new(Exit::Usage, "acl", error.to_string()))?;
-    let decide = |action| list.decide_any(&args.subject, &args.object, action);
+    let decide = |action| list.decide(&args.subject, &args.object, action);
     let mut decision = decide(args.action);
-    if args.action == PolicyAction::Describe && !decision.allowed {
+    if args.action == Action::Describe && !decision.allowed {
         // Whoever may consume may also see all that `describe` shows.
-        decision = Some(decide(PolicyAction::Consume)).filter(|it| it.allowed).unwrap_or(decision);
+        decision = Some(decide(Action::Consume)).filter(|it| it.allowed).unwrap_or(decision);
     }
     if context.is_json() {
         let rule = decision.rule.as_ref().map(|rule| {
@@ -184,7 +184,7 @@ fn subject(name: &str) -> Result<String, String> {
     check_subject(name).map(|()| name.to_owned()).map_err(|error| error.to_string())
 }
 
-fn action(name: &str) -> Result<PolicyAction, String> {
-    let all = PolicyAction::ALL.map(PolicyAction::as_str).join(", ");
-    PolicyAction::from_name(name).ok_or_else(|| format!("`{name}` is not one of {all}"))
+fn action(name: &str) -> Result<Action, String> {
+    let all = Action::ALL.map(Action::as_str).join(", ");
+    Action::from_name(name).ok_or_else(|| format!("`{name}` is not one of {all}"))
 }

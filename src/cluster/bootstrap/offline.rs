@@ -96,17 +96,6 @@ impl StoppedServer {
         StoppedServer::inspect(dir)
     }
 
-    /// Turns the node of this directory into a single-node cluster, with all records that it has. `name` renames it.
-    ///
-    /// This is atomic: a crash leaves the old node or the new one, and the call can be retried.
-    ///
-    /// # Errors
-    /// The errors of [`StoppedServer::inspect`]; `NodeDamaged`, if verifying the records finds damage. Then nothing was
-    /// changed.
-    pub fn recover(dir: &Path, name: Option<&str>) -> Result<StoppedServer, LogError> {
-        StoppedServer::verified(dir, &|_| {})?.into_new_cluster(dir, name)
-    }
-
     /// Like [`StoppedServer::inspect`], but reads every record: no other node could supply a damaged one to a new
     /// cluster.
     pub(crate) fn verified(
@@ -125,7 +114,8 @@ impl StoppedServer {
         Ok(server)
     }
 
-    /// The second half of [`StoppedServer::recover`], for a directory that was verified.
+    /// Turns the node of a verified directory into a single-node cluster, with all records that it has. `name` renames
+    /// it. This is atomic: a crash leaves the old node or the new one, and the call can be retried.
     pub(crate) fn into_new_cluster(
         self,
         dir: &Path,

@@ -16,8 +16,6 @@ use crate::wire::peers;
 pub(crate) fn watch(metrics: &Metrics, state: &Arc<NodeState>, health: watch::Receiver<Health>) {
     let started = Instant::now();
     let state = Arc::downgrade(state);
-    let same_state = state.clone();
-    metrics.watch_divergence(move || Some(n_diverged(same_state.upgrade()?.member()?)));
     metrics.watch_raft(move || {
         let state = state.upgrade()?;
         let n_leader_changes = health.borrow().n_leader_changes;
@@ -57,6 +55,7 @@ fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
     others.dedup_by_key(|other| &other.name);
 
     RaftFigures {
+        n_diverged: n_diverged(member),
         is_leader,
         term: status.term,
         n_leader_changes: 0,

@@ -26,10 +26,9 @@ use crate::service::{
     KafkaAddresses, Limits, LogCopy, LogRef, LogTable, Reply, Retention, ServiceError,
     TransactionCoordinator,
 };
-use crate::wire::extended::ServerHealth;
 use crate::wire::peers;
 use crate::wire::peers::ProducersResponse;
-use crate::wire::v1::RestoreDisk;
+use crate::wire::v1::{RestoreDisk, ServerHealth};
 
 impl Frontend {
     /// Routes a change to the leader, and returns the cursors that it has set.

@@ -44,7 +44,6 @@ pub struct NodeConfig {
 
 /// The limits of a node's logs. Nodes may differ: where a request is decided, the leader's limit counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NodeLimits {
     /// How large the WAL may grow for followers that lag. By default 1 GiB, and at most 5 % of the disk.
     pub wal_bytes: Option<u64>,

@@ -33,8 +33,8 @@ use crate::service::vitals::Vitals;
 use crate::service::{
     Backend, DiskUse, KafkaAddresses, ServedBucket, ServiceError, fencing_problem,
 };
-use crate::wire::extended::ServerHealth;
 use crate::wire::peers::{self, NodeInfo};
+use crate::wire::v1::ServerHealth;
 
 pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 

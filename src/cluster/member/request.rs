@@ -11,7 +11,7 @@ use crate::log::{
 use crate::service::{Append, Batch, LogRef, NewRecord, Producer, Records};
 use crate::wire::peers::catalog_change::Kind;
 use crate::wire::peers::{self, cursor_update};
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
 #[derive(Debug)]
 pub(crate) enum Request {
@@ -169,10 +169,10 @@ fn from_restore(step: &RestoreStep) -> peers::Proposal {
         }
         RestoreStep::Publish(logs) => message.publish_restore = Some(v1::RestoreRequest::of(logs)),
         RestoreStep::Swap(swap) => {
-            message.replace_topics = Some(extended::ReplaceTopicsRequest::of(swap))
+            message.replace_topics = Some(v1::ReplaceTopicsRequest::of(swap))
         }
         RestoreStep::Cancel(topics) => {
-            message.cancel_restore = Some(extended::CancelRestoreRequest::of(topics));
+            message.cancel_restore = Some(v1::CancelRestoreRequest::of(topics));
         }
     }
     message

@@ -194,11 +194,3 @@ impl GroupPartition {
         self.offset.is_some_and(|offset| offset < self.lowest)
     }
 }
-
-impl ResetOptions {
-    /// A reset that changes the offsets in all partitions, unless the group has members.
-    #[must_use]
-    pub const fn new(to: ResetTo) -> ResetOptions {
-        ResetOptions { to, partition: None, dry_run: false, force: false }
-    }
-}

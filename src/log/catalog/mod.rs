@@ -73,10 +73,10 @@ pub(crate) use file::{CatalogFile, Changed};
 pub(in crate::log) use folder::LogsFolder;
 pub(crate) use group_lag::GroupReader;
 pub(crate) use group_reset::{Destination, ResetPlan};
-pub use group_status::{
-    GroupMember, GroupPartition, GroupProtocol, GroupReset, GroupStatus, GroupSummary,
-    PartitionReset, ResetOptions, ResetTo, TopicLag,
+pub(crate) use group_status::{
+    GroupMember, GroupPartition, GroupProtocol, GroupSummary, PartitionReset, TopicLag,
 };
+pub use group_status::{GroupReset, GroupStatus, ResetOptions, ResetTo};
 pub(crate) use hold::{DEFAULT_HOLD_BYTES, counted_for_hold, held_before};
 pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
 pub(crate) use release::Release;

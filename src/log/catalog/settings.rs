@@ -85,21 +85,6 @@ impl SettingKey {
             SettingKey::RetainDeletes => "retain_deletes_ms",
         }
     }
-
-    /// Whether the setting is about compaction or compression, which version 0.1.1 doesn't know.
-    const fn is_about_packing(self) -> bool {
-        match self {
-            SettingKey::RetainAge
-            | SettingKey::RetainBytes
-            | SettingKey::SegmentBytes
-            | SettingKey::MaxRecordBytes => false,
-            SettingKey::Compact
-            | SettingKey::Compress
-            | SettingKey::CompactMinLag
-            | SettingKey::CompactMaxLag
-            | SettingKey::RetainDeletes => true,
-        }
-    }
 }
 
 /// A change of settings, indexed by [`SettingKey`]. `None` keeps a setting, `Some(None)` unsets it, and
@@ -191,11 +176,6 @@ impl LogSettings {
             SettingKey::CompactMaxLag => ms(self.compact_max_lag),
             SettingKey::RetainDeletes => ms(self.retain_deletes),
         }
-    }
-
-    /// Whether there is a setting about packing, which version 0.1.1 doesn't know.
-    pub(crate) fn has_packing(self) -> bool {
-        SettingKey::ALL.into_iter().any(|key| key.is_about_packing() && self.number(key).is_some())
     }
 
     /// `compact_max_lag`, or its default. `retain_deletes` is the one in force.

@@ -141,7 +141,7 @@ impl Catalog {
 
     /// The number of logs besides the default one.
     #[must_use]
-    pub fn n_named(&self) -> u64 {
+    pub(crate) fn n_named(&self) -> u64 {
         self.logs.size() as u64 - 1
     }
 

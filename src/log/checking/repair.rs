@@ -44,17 +44,8 @@ pub struct Repaired {
     pub quarantine: Option<PathBuf>,
 }
 
-/// Plans a repair, and changes nothing.
-///
-/// # Errors
-/// `InUse` if a writer has the log, `ClusterMember`: a cluster node has to be replaced, since its log must not differ
-/// from the others; `NoSuchLog`, `NotADirectory`, or an I/O error.
-pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
-    Ok(plan_in(LogDir::open(Arc::new(OsFileSystem), dir)?, None)?.0)
-}
-
-/// Like [`plan_repair`], for a caller that may have read the log's catalog already. It also returns the damage that no
-/// step repairs.
+/// Plans a repair, and changes nothing. The caller may have read the log's catalog already. This also returns the damage
+/// that no step repairs.
 pub(in crate::log) fn plan_in(
     dir: LogDir,
     catalog: Option<&Arc<SharedCatalog>>,
@@ -84,21 +75,10 @@ fn incomplete_copies(dir: &LogDir) -> Result<Vec<LogDir>, LogError> {
 /// `DIR.quarantine`; in `DIR/quarantine` if `DIR` is a mount point or nothing may be created next to it.
 ///
 /// # Errors
-/// As [`plan_repair`]. An I/O error leaves no more damage than there was, so the repair can be run again.
+/// `InUse` if a writer has the log; `ClusterMember`, since a node's log must not differ from the others; `NoSuchLog`,
+/// `NotADirectory`, or an I/O error. That leaves no more damage than there was, so the repair can be run again.
 pub fn repair(dir: &Path, consent: Consent) -> Result<Repaired, LogError> {
     repair_on(Arc::new(OsFileSystem), dir, consent)
-}
-
-/// Like [`repair`], with the numbered folder in `quarantine`, which is created if it's missing.
-///
-/// # Errors
-/// As [`repair`].
-pub fn repair_with_quarantine(
-    dir: &Path,
-    consent: Consent,
-    quarantine: &Path,
-) -> Result<Repaired, LogError> {
-    Ok(carry_out(LogDir::open(Arc::new(OsFileSystem), dir)?, None, consent, Some(quarantine))?.0)
 }
 
 /// Like [`repair`], on any file system.

@@ -14,20 +14,6 @@ pub struct Plan {
     pub steps: Vec<RepairStep>,
 }
 
-impl Plan {
-    /// Whether any step discards data.
-    #[must_use]
-    pub fn loses_data(&self) -> bool {
-        self.steps.iter().any(RepairStep::loses_data)
-    }
-
-    /// Whether there is nothing to repair.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.steps.is_empty()
-    }
-}
-
 /// One step of a repair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

@@ -65,7 +65,7 @@ impl CatalogReader {
     ///
     /// # Errors
     /// The errors of [`CatalogReader::open`].
-    pub fn open_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<CatalogReader, LogError> {
+    pub(crate) fn open_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<CatalogReader, LogError> {
         Ok(CatalogReader::of(LogsFolder::of(&LogDir::open(fs, dir)?)))
     }
 
@@ -93,7 +93,7 @@ impl CatalogReader {
 
     /// The directory with the segments of a log.
     #[must_use]
-    pub fn path_of(&self, log: &LogEntry) -> PathBuf {
+    pub(crate) fn path_of(&self, log: &LogEntry) -> PathBuf {
         self.file.folder.log_dir(&log.name, log.id).path
     }
 
@@ -101,7 +101,7 @@ impl CatalogReader {
     ///
     /// # Errors
     /// [`CatalogError::LogMissing`], in a node's directory `NodeDamaged`; or an I/O error.
-    pub fn locate(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
+    pub(crate) fn locate(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
         Ok(existing_dir(&self.file.folder, log)?.path)
     }
 
@@ -192,7 +192,7 @@ impl CatalogReader {
         verify_in(self.open_dir(&path)?, self.shared_with(&path), progress)
     }
 
-    /// Like [`plan_repair`](crate::log::plan_repair), without reading the catalog again. It also returns the damage
+    /// Plans a repair, without reading the catalog again. It also returns the damage
     /// that no step repairs.
     pub(crate) fn plan_repair(&self, log: &LogEntry) -> Result<(Plan, Vec<Finding>), LogError> {
         let path = self.locate_for_repair(log)?;
@@ -231,7 +231,7 @@ impl CatalogReader {
     ///
     /// # Errors
     /// The errors of [`CatalogReader::load`].
-    pub fn unlisted(&self) -> Result<Vec<PathBuf>, LogError> {
+    pub(crate) fn unlisted(&self) -> Result<Vec<PathBuf>, LogError> {
         let found = self.file.folder.list()?;
         let catalog = self.load()?;
         let known: BTreeSet<LogId> =

@@ -61,7 +61,7 @@ impl LogSet {
     ///
     /// # Errors
     /// The errors of [`LogSet::open`].
-    pub fn open_on(
+    pub(crate) fn open_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,
         config: LogConfig,

@@ -120,7 +120,7 @@ impl LogReader {
     ///
     /// # Errors
     /// The errors of [`LogReader::open`].
-    pub fn open_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<LogReader, LogError> {
+    pub(crate) fn open_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<LogReader, LogError> {
         LogReader::open_in(&LogDir::open(fs, dir)?, None)
     }
 

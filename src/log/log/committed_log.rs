@@ -2,15 +2,12 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::tailing_readers::TailingReaders;
 use crate::log::base::format::record::Record;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::ends::Ends;
 use crate::log::single::reading::frames::{FrameForm, Frames};
 use crate::log::single::reading::pack_status::PackStatus;
-use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::time_search::{end_of_span, stable_offset_at_time};
 use crate::log::single::reading::view::{SegmentInfo, View};
@@ -24,7 +21,6 @@ use crate::log::single::reading::view::{SegmentInfo, View};
 #[derive(Clone, Debug)]
 pub struct CommittedLog {
     view: Arc<View>,
-    tailing_readers: Arc<TailingReaders>,
 }
 
 impl CommittedLog {
@@ -45,7 +41,7 @@ impl CommittedLog {
 
     /// Records that belong to no open log, and to which none is added.
     pub(in crate::log) fn detached(view: View) -> CommittedLog {
-        CommittedLog::new(Arc::new(view), Arc::default())
+        CommittedLog::new(Arc::new(view))
     }
 
     pub(in crate::log) fn view(&self) -> &View {
@@ -63,8 +59,8 @@ impl CommittedLog {
         Ok(n_bytes)
     }
 
-    pub(super) fn new(view: Arc<View>, tailing_readers: Arc<TailingReaders>) -> CommittedLog {
-        CommittedLog { view, tailing_readers }
+    pub(super) fn new(view: Arc<View>) -> CommittedLog {
+        CommittedLog { view }
     }
 
     /// Reads one record.
@@ -83,26 +79,13 @@ impl CommittedLog {
         Scan::stable(&self.view, from)
     }
 
-    /// Like [`CommittedLog::scan`], as an iterator over records that own their bytes.
-    ///
-    /// # Errors
-    /// The errors of [`CommittedLog::scan`].
-    pub fn records(&self, from: impl Into<Offset>) -> Result<RecordIter, LogError> {
-        self.scan(from.into()).map(RecordIter::new)
-    }
-
     /// What has become of the log's transactions.
     pub(crate) fn outcomes(&self) -> Arc<crate::log::single::transactions::Outcomes> {
         self.view.outcomes()
     }
 
     /// The log start offset: the first offset that is still kept.
-    #[must_use]
-    pub fn lowest_offset(&self) -> Offset {
-        self.first_readable()
-    }
-
-    pub(crate) fn first_readable(&self) -> Offset {
+    pub fn first_readable(&self) -> Offset {
         self.view.first_readable()
     }
 
@@ -110,13 +93,8 @@ impl CommittedLog {
         self.view.first_local()
     }
 
-    /// The end of the committed records that can be read: the [stable offset](crate::log::Log::stable_offset).
-    #[must_use]
-    pub fn next_offset(&self) -> Offset {
-        self.stable_offset()
-    }
-
-    pub(crate) fn stable_offset(&self) -> Offset {
+    /// The end of the committed records that can be read.
+    pub fn stable_offset(&self) -> Offset {
         self.view.stable_offset()
     }
 
@@ -163,11 +141,5 @@ impl CommittedLog {
     /// Whether the records on the disk begin with damage at `offset`. An aborted record counts as intact.
     pub(crate) fn is_damaged_at(&self, offset: Offset) -> Result<bool, LogError> {
         Ok(end_of_span(&self.view, offset)? > offset)
-    }
-
-    /// Blocks until the record at `offset` is committed and below the stable offset, and returns `true`. Returns
-    /// `false` if the timeout ends or the log is closed first.
-    pub fn wait_for(&self, offset: Offset, timeout: Duration) -> bool {
-        self.tailing_readers.wait(timeout, || self.view.stable_offset() > offset)
     }
 }

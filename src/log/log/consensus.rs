@@ -9,30 +9,28 @@ impl Log {
     /// The end of the committed records, as defined by [`CommitPolicy`]: [`Log::truncate_after`] never removes those
     /// below it. [`Log::durable_offset`] says what survives a power failure. It is at most the stable offset.
     #[must_use]
-    pub fn committed_offset(&self) -> Offset {
+    pub(crate) fn committed_offset(&self) -> Offset {
         self.committed.stable_offset()
     }
 
     /// The log as its users should see it, if a consensus layer decides what is committed.
     #[must_use]
-    pub fn committed(&self) -> CommittedLog {
-        CommittedLog::new(Arc::clone(&self.committed), Arc::clone(&self.tailing_readers))
+    pub(crate) fn committed(&self) -> CommittedLog {
+        CommittedLog::new(Arc::clone(&self.committed))
     }
 
     /// Marks all records below `up_to` as committed, for [`CommitPolicy::Explicit`], and wakes the
     /// threads that wait for them. The committed offset never decreases, and never passes the end of
     /// the log. Doesn't wait for a write or a sync.
-    pub fn commit(&self, up_to: Offset) {
+    pub(crate) fn commit(&self, up_to: Offset) {
         if self.config.commit == CommitPolicy::OnAppend {
             return;
         }
-        let committing = self.committing.lock();
+        let _committing = self.committing.lock();
         let up_to = up_to.min(self.view.append_offset());
         if up_to > self.committed.append_offset() {
             self.committed.set_append_offset(up_to);
         }
-        drop(committing);
-        self.tailing_readers.wake_all();
     }
 
     /// Hides the records below `offset` from readers of committed records.
@@ -46,7 +44,7 @@ impl Log {
     /// `Committed` if one of them is committed, `OutOfRange` if `offset` is not in the log, `Catalog` if the log has an
     /// open transaction, `Damaged`, `Closed`, or an I/O error. After an I/O error in mid-truncation, the log rejects
     /// appends until it's opened again; after a full disk [`Log::resume`] finishes the truncation.
-    pub fn truncate_after(&self, offset: Offset) -> Result<(), LogError> {
+    pub(crate) fn truncate_after(&self, offset: Offset) -> Result<(), LogError> {
         let mut lock = self.removing.lock();
         // After a failed `truncate_before` the list still begins with the segment that was being
         // removed. It must not become the newest one, since its files may be gone.

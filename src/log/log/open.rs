@@ -64,7 +64,7 @@ impl Log {
     ///
     /// # Errors
     /// The errors of [`Log::open`].
-    pub fn open_on(
+    pub(crate) fn open_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,
         config: LogConfig,

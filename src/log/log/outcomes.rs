@@ -34,7 +34,7 @@ impl Log {
     /// The stable offset: the end that the log had when it joined its oldest open transaction, or else its
     /// [next offset](Log::next_offset). Readers get only the records below it.
     #[must_use]
-    pub fn stable_offset(&self) -> Offset {
+    pub(crate) fn stable_offset(&self) -> Offset {
         self.view.stable_offset()
     }
 

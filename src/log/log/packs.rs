@@ -45,7 +45,7 @@ impl Log {
     ///
     /// # Errors
     /// The errors of [`Log::pack`].
-    pub fn pack_with(
+    pub(crate) fn pack_with(
         &self,
         options: &PackOptions,
         mut progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
@@ -81,7 +81,7 @@ impl Log {
 
     /// How much of the log is packed. Reads no file.
     #[must_use]
-    pub fn pack_status(&self) -> PackStatus {
+    pub(crate) fn pack_status(&self) -> PackStatus {
         PackStatus::starting_at(&self.view, self.committed.first_local())
     }
 

@@ -1,9 +1,7 @@
 //! The log's methods that only a server and `append --rotate` need.
 
-use std::sync::Arc;
-
 use crate::log::base::types::LogError;
-use crate::log::log::{CommittedLog, Log};
+use crate::log::log::Log;
 use crate::log::single::reading::missing_files::MissingFiles;
 use crate::log::single::reading::segment_size::SegmentSize;
 

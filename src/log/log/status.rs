@@ -10,7 +10,7 @@ use crate::log::single::reading::view::{LogStart, SegmentInfo};
 impl Log {
     /// The configuration that the log was opened with.
     #[must_use]
-    pub fn config(&self) -> &LogConfig {
+    pub(crate) fn config(&self) -> &LogConfig {
         &self.config
     }
 
@@ -22,7 +22,7 @@ impl Log {
 
     /// All segments, in order.
     #[must_use]
-    pub fn segments(&self) -> Vec<SegmentInfo> {
+    pub(crate) fn segments(&self) -> Vec<SegmentInfo> {
         self.view.infos()
     }
 
@@ -39,7 +39,7 @@ impl Log {
 
     /// The size of all frames and index entries.
     #[must_use]
-    pub fn size_bytes(&self) -> u64 {
+    pub(crate) fn size_bytes(&self) -> u64 {
         self.view.size_bytes()
     }
 
@@ -47,7 +47,7 @@ impl Log {
     ///
     /// # Errors
     /// A failed read.
-    pub fn ends(&self) -> Result<Ends, LogError> {
+    pub(crate) fn ends(&self) -> Result<Ends, LogError> {
         Ends::of(&self.view)
     }
 
@@ -55,7 +55,7 @@ impl Log {
     /// since. An appended record with an older timestamp gets this one instead. `None` if no record
     /// has had a timestamp yet. Costs one atomic load.
     #[must_use]
-    pub fn last_timestamp_us(&self) -> Option<u64> {
+    pub(crate) fn last_timestamp_us(&self) -> Option<u64> {
         Some(self.view.last_timestamp_us()).filter(|time| *time > 0)
     }
 

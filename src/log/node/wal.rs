@@ -17,6 +17,7 @@ mod append;
 mod check;
 mod entry;
 mod entry_index;
+mod for_tests;
 mod force_new_cluster;
 mod inspect;
 mod lag;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::action::{Action, PolicyAction};
+use super::action::Action;
 use super::effect::Effect;
 use super::error::AccessListError;
 use super::model::{DEFAULT_MODEL, Model};
@@ -38,7 +38,7 @@ struct AclFiles {
 
 /// The decision about a request, and the rule that led to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Decision {
+pub(crate) struct Decision {
     /// Whether the request is allowed.
     pub allowed: bool,
     /// The rule that allows or denies the request. `None` if no rule matches it, or if a rule can't be evaluated; both
@@ -52,16 +52,7 @@ pub struct AccessList {
 }
 
 impl AccessList {
-    /// Loads the files.
-    ///
-    /// # Errors
-    ///
-    /// A file can't be read, the model isn't supported, or a line of the policy is not a valid rule.
-    pub fn open(config: AccessListConfig) -> Result<AccessList, AccessListError> {
-        AccessList::open_within(config, AclLimits::default())
-    }
-
-    /// Like [`AccessList::open`]. Files beyond these limits are rejected, also at a reload.
+    /// Loads the files. Those beyond these limits are rejected, also at a reload.
     pub(crate) fn open_within(
         config: AccessListConfig,
         limits: AclLimits,
@@ -72,24 +63,13 @@ impl AccessList {
     /// Decides whether `subject` may do this with the log of this name. A rule has to allow it, for that log or for
     /// `*`. A deny rule wins.
     #[must_use]
-    #[doc(hidden)]
-    pub fn decide(&self, subject: &str, log: &str, action: Action) -> Decision {
-        self.decide_any(subject, log, action.into())
-    }
-
-    /// Like [`AccessList::decide`], for any action that a rule can name.
-    pub(crate) fn decide_any(&self, subject: &str, log: &str, action: PolicyAction) -> Decision {
+    pub(crate) fn decide(&self, subject: &str, log: &str, action: Action) -> Decision {
         let evaluation = self.rules.get().decide(subject, log, action);
         Decision { allowed: evaluation.allowed, rule: evaluation.rule }
     }
 
     /// Like [`AccessList::decide`], for a server: an evaluation holds up no other task.
-    pub(in crate::security) fn allows(
-        &self,
-        subject: &str,
-        log: &str,
-        action: PolicyAction,
-    ) -> bool {
+    pub(in crate::security) fn allows(&self, subject: &str, log: &str, action: Action) -> bool {
         self.rules.get().allows(subject, log, action)
     }
 

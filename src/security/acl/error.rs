@@ -12,12 +12,6 @@ pub enum AccessListError {
     /// A file can't be read.
     #[error(transparent)]
     File(#[from] FileError),
-    /// A file isn't text. Not used: the error is [`FileError::NotText`], which names the line.
-    #[error("{} is not UTF-8 text", path.display())]
-    NotText {
-        /// The file.
-        path: PathBuf,
-    },
     /// The model can't be parsed, or isn't supported.
     #[error("the model {}: {reason}", path.as_ref().map_or("(default)".into(), |it| it.to_string_lossy()))]
     Model {

@@ -109,11 +109,10 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::security::acl::action::PolicyAction;
+    use crate::security::acl::action::Action;
     use crate::security::acl::model::DEFAULT_MODEL;
 
-    const REQUEST: Request =
-        Request { subject: "bob", object: "mine", action: PolicyAction::Produce };
+    const REQUEST: Request = Request { subject: "bob", object: "mine", action: Action::Produce };
     const PATIENCE: Duration = Duration::from_secs(30);
 
     fn evaluator() -> Evaluator {

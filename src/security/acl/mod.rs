@@ -29,10 +29,8 @@ mod verdicts;
 mod wildcard;
 
 pub(crate) use access_list::AclLimits;
-pub use access_list::{AccessList, AccessListConfig, Decision};
-pub use action::Action;
-pub(crate) use action::PolicyAction;
-pub use error::AccessListError;
-pub use model::DEFAULT_MODEL;
+pub(crate) use access_list::Decision;
+pub use access_list::{AccessList, AccessListConfig};
+pub(crate) use action::Action;
+pub(crate) use error::AccessListError;
 pub(crate) use object::object_of;
-pub use policy::Rule;

@@ -6,14 +6,14 @@ use casbin::rhai::EvalAltResult;
 use casbin::{Assertion, CoreApi, DefaultModel, Enforcer, Model as _, NullAdapter};
 use futures_util::FutureExt;
 
-use super::action::PolicyAction;
+use super::action::Action;
 use super::effect::Effect;
 use super::expression::{Expressions, second_arguments};
 use super::nesting;
 use super::wildcard::{KEY_MATCH, with_whole_matches};
 
 /// The default model, the same as the Go original's.
-pub const DEFAULT_MODEL: &str = include_str!("model.conf");
+pub(crate) const DEFAULT_MODEL: &str = include_str!("model.conf");
 
 const UNKNOWN_EFFECT: &str = "its effect is unknown, or allows what no rule allows: `e` has to be \
      `some(where (p.eft == allow))`, `some(where (p.eft == allow)) && !some(where (p.eft == deny))` or \
@@ -86,7 +86,7 @@ impl Model {
 
     /// Whether a rule with this action can match a request.
     pub(super) fn knows_action(&self, action: &str) -> bool {
-        PolicyAction::from_name(action).is_some() || self.may_interpret(action)
+        Action::from_name(action).is_some() || self.may_interpret(action)
     }
 
     /// Whether the matcher itself may give this action a meaning. Always true if it does more than compare actions,

@@ -8,14 +8,14 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::action::PolicyAction;
+use super::action::Action;
 use super::effect::Effect;
 use super::error::AccessListError;
 use super::model::Model;
 
 /// A rule, and its place in the policy file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rule {
+pub(crate) struct Rule {
     /// The policy file.
     pub file: PathBuf,
     /// The line's number, from 1.
@@ -89,7 +89,7 @@ impl Policy {
     pub(super) fn rules_with_describe(&self, model: &Model) -> BTreeSet<usize> {
         let names = model.fields("p").unwrap_or_default();
         let Some(at) = names.iter().position(|name| *name == "act") else { return BTreeSet::new() };
-        let describe = PolicyAction::Describe.as_str();
+        let describe = Action::Describe.as_str();
         (0..self.rules.len()).filter(|index| self.rules[*index].0[at].contains(describe)).collect()
     }
 }
@@ -126,7 +126,7 @@ fn check(fields: &[String], model: &Model) -> Result<(), String> {
         match name {
             _ if value.is_empty() => return Err(format!("its `{name}` is empty")),
             "act" if !model.knows_action(value) => {
-                let actions = PolicyAction::ALL.map(PolicyAction::as_str).join(", ");
+                let actions = Action::ALL.map(Action::as_str).join(", ");
                 let value = value.escape_debug();
                 return Err(format!("`{value}` is not an action: use one of {actions}"));
             }

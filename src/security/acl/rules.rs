@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::action::PolicyAction;
+use super::action::Action;
 use super::effect::Effect;
 use super::error::AccessListError;
 use super::evaluator::Evaluator;
@@ -54,7 +54,7 @@ impl Rules {
         let with_describe = policy.rules_with_describe(&model);
         let evaluator = Evaluator::new(model, &policy).map_err(error)?;
         // Only evaluating a matcher shows whether it can be evaluated.
-        let trial = Request { subject: "somebody", object: ANY_LOG, action: PolicyAction::Produce };
+        let trial = Request { subject: "somebody", object: ANY_LOG, action: Action::Produce };
         evaluator.evaluate(trial).map_err(error)?;
         let source = if is_built_in {
             Source::Index(index_of(&policy))
@@ -66,7 +66,7 @@ impl Rules {
     }
 
     /// Decides whether `subject` may do this with the log of this name, and finds the rule that says so.
-    pub(super) fn decide(&self, subject: &str, log: &str, action: PolicyAction) -> Evaluation {
+    pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Evaluation {
         let verdict = self.verdict(Request { subject, object: log, action }, Evaluator::verdict);
         let rule = match verdict {
             Verdict::AllowedBy(index) | Verdict::DeniedBy(index) => self.rules.get(index as usize),
@@ -76,7 +76,7 @@ impl Rules {
     }
 
     /// Like [`Rules::decide`], for a server: an evaluation holds up no other task.
-    pub(super) fn allows(&self, subject: &str, log: &str, action: PolicyAction) -> bool {
+    pub(super) fn allows(&self, subject: &str, log: &str, action: Action) -> bool {
         let request = Request { subject, object: log, action };
         matches!(self.verdict(request, Evaluator::verdict_for_server), Verdict::AllowedBy(_))
     }
@@ -89,7 +89,7 @@ impl Rules {
         request: Request<'_>,
         ask: impl Fn(&Evaluator, Request<'_>) -> Verdict,
     ) -> Verdict {
-        let is_describe = request.action == PolicyAction::Describe;
+        let is_describe = request.action == Action::Describe;
         if is_describe && self.with_describe.is_empty() {
             return Verdict::NoRule;
         }
@@ -128,7 +128,7 @@ fn index_of(policy: &Policy) -> Verdicts {
     let mut verdicts = Verdicts::default();
     for (index, (fields, _)) in (0..).zip(&policy.rules) {
         if let [subject, object, action] = &fields[..]
-            && let Some(action) = PolicyAction::from_name(action)
+            && let Some(action) = Action::from_name(action)
         {
             verdicts.insert(Request { subject, object, action }, Verdict::AllowedBy(index));
         }
@@ -165,7 +165,7 @@ mod tests {
 
     /// Returns whether a subject may append, and the line that decided.
     fn by(rules: &Rules, subject: &str, log: &str) -> (bool, Option<usize>) {
-        let evaluation = rules.decide(subject, log, PolicyAction::Produce);
+        let evaluation = rules.decide(subject, log, Action::Produce);
         (evaluation.allowed, evaluation.rule.map(|rule| rule.line))
     }
 
@@ -180,14 +180,14 @@ mod tests {
         {
             assert_eq!(by(&rules, subject, log), (false, None), "{subject} {log}");
         }
-        assert!(rules.decide("eve", "mine", PolicyAction::Consume).allowed);
-        assert!(!rules.decide("root", "mine", PolicyAction::Admin).allowed);
+        assert!(rules.decide("eve", "mine", Action::Consume).allowed);
+        assert!(!rules.decide("root", "mine", Action::Admin).allowed);
     }
 
     #[test]
     fn without_rules_nothing_is_allowed() {
         let rules = rules(&[], "");
-        for action in PolicyAction::ALL {
+        for action in Action::ALL {
             for subject in ["root", "", "*"] {
                 assert_eq!(rules.decide(subject, "log", action), Evaluation::default());
             }
@@ -208,7 +208,7 @@ mod tests {
     fn describe_counts_only_if_the_rule_names_it() {
         let patterns = [("r.act == p.act", "regexMatch(r.act, p.act)")];
         let describes =
-            |policy| rules(&patterns, policy).decide("bob", "x", PolicyAction::Describe).allowed;
+            |policy| rules(&patterns, policy).decide("bob", "x", Action::Describe).allowed;
         assert!(!describes("p, bob, *, .*"));
         assert!(!describes("p, bob, *, .*\np, monitor, *, describe"));
         assert!(describes("p, bob, *, (describe|metrics)"));

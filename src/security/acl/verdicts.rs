@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use super::action::PolicyAction;
+use super::action::Action;
 
 /// The memory of a subject or an object beyond its name, about. Hash tables may be less than half full.
 const BYTES_PER_ENTRY: usize = 160;
@@ -23,7 +23,7 @@ pub(super) enum Verdict {
 pub(super) struct Request<'a> {
     pub(super) subject: &'a str,
     pub(super) object: &'a str,
-    pub(super) action: PolicyAction,
+    pub(super) action: Action,
 }
 
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ pub(super) struct Verdicts {
 
 #[derive(Debug, Default)]
 struct OfSubject {
-    objects: HashMap<Box<str>, [Option<Verdict>; PolicyAction::ALL.len()]>,
+    objects: HashMap<Box<str>, [Option<Verdict>; Action::ALL.len()]>,
     n_bytes: usize,
 }
 
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn a_caller_with_ever_new_names_stays_within_the_bound_and_evicts_only_itself() {
         const MAX_BYTES: usize = 100 * BYTES_PER_ENTRY;
-        let modest = Request { subject: "modest", object: "orders", action: PolicyAction::Consume };
+        let modest = Request { subject: "modest", object: "orders", action: Action::Consume };
         let mut verdicts = Verdicts::default();
         verdicts.insert(modest, Verdict::AllowedBy(7));
         for number in 0..1000 {
@@ -100,6 +100,6 @@ mod tests {
             assert!(n_objects < 100, "{n_objects} objects");
         }
         assert_eq!(verdicts.get(modest), Some(Verdict::AllowedBy(7)));
-        assert_eq!(verdicts.get(Request { action: PolicyAction::Admin, ..modest }), None);
+        assert_eq!(verdicts.get(Request { action: Action::Admin, ..modest }), None);
     }
 }

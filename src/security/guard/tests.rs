@@ -3,8 +3,10 @@
 use std::path::Path;
 
 use super::*;
+use crate::log::LogName;
 use crate::security::acl::AccessListConfig;
 use crate::security::testing::{Pair, TestDir, now_s, token_of, verifier};
+use crate::security::{Identity, Need, Resource};
 
 const POLICY: &str = "p, root, *, produce\np, bob, mine, consume\n";
 
@@ -27,18 +29,35 @@ fn guard_with_all(dir: &TestDir, key: &Pair) -> Guard {
 }
 
 fn reason(guard: &Guard, certificate: Option<&str>, bearer: Option<&str>) -> String {
-    let rejected = guard.authenticate(&credentials(certificate, bearer)).expect_err("rejected");
-    assert_eq!(rejected.to_string(), "not authenticated");
-    rejected.reason()
+    let rejected = guard.identify(&credentials(certificate, bearer), now_s());
+    rejected.expect_err("rejected").to_string()
+}
+
+fn authenticate(guard: &Guard, credentials: &Credentials<'_>) -> Result<Subject, Unauthenticated> {
+    guard.require_known(credentials, Attempt::default())
+}
+
+/// Checks an action on the log `mine`, as a stream does again and again.
+fn require(guard: &Guard, subject: &Subject, action: Action) -> Result<(), AccessError> {
+    let identity = Identity {
+        subject: subject.clone(),
+        is_stored: false,
+        certificate_name: None,
+        host: None,
+        lacked_trust: false.into(),
+        verdicts: Default::default(),
+    };
+    guard.require_still_for(&identity, Resource::Log(&LogName::default()), Need::InFile(action))
 }
 
 #[test]
 fn without_a_configuration_everybody_may_do_everything() {
     let guard = Guard::new(GuardConfig::default());
     for shown in [credentials(None, None), credentials(Some("root"), Some("nonsense"))] {
-        for action in Action::ALL {
-            assert_eq!(guard.require(&shown, action), Ok(Subject::Anonymous));
-        }
+        assert_eq!(authenticate(&guard, &shown), Ok(Subject::Anonymous));
+    }
+    for action in Action::ALL {
+        require(&guard, &Subject::Anonymous, action).expect("allowed");
     }
     assert!(!guard.demands_identity());
     assert_eq!((guard.n_unauthenticated(), guard.n_denied()), (0, 0));
@@ -56,9 +75,7 @@ fn each_part_of_a_configuration_demands_that_callers_say_who_they_are() {
         let guard = Guard::new(config);
         assert!(guard.demands_identity());
         assert_eq!(reason(&guard, None, None), "no certificate, token or password was given");
-        let rejected =
-            guard.require(&Credentials::default(), Action::Metrics).expect_err("rejected");
-        assert_eq!(rejected.to_string(), "not authenticated");
+        assert_eq!(authenticate(&guard, &Credentials::default()), Err(Unauthenticated));
         assert_eq!((guard.n_unauthenticated(), guard.n_denied()), (1, 0));
     }
 }
@@ -66,7 +83,8 @@ fn each_part_of_a_configuration_demands_that_callers_say_who_they_are() {
 #[test]
 fn without_an_acl_every_authenticated_caller_may_do_everything() {
     let guard = Guard::new(GuardConfig { has_client_ca: true, ..GuardConfig::default() });
-    let subject = guard.require(&credentials(Some("bob"), None), Action::Admin).expect("known");
+    let subject = authenticate(&guard, &credentials(Some("bob"), None)).expect("known");
+    require(&guard, &subject, Action::Admin).expect("allowed");
     assert_eq!(subject.name(), Some("bob"));
     // A token isn't ignored where no tokens are accepted.
     let reason = reason(&guard, Some("bob"), Some("a.b.c"));
@@ -80,7 +98,7 @@ fn a_certificate_and_a_token_have_to_agree() {
     let guard = guard_with_all(&dir, &key);
     let token = token_of(&key.private, "root");
     for certificate in [None, Some("root")] {
-        let subject = guard.authenticate(&credentials(certificate, Some(&token))).expect("known");
+        let subject = authenticate(&guard, &credentials(certificate, Some(&token))).expect("known");
         assert_eq!(subject.name(), Some("root"));
     }
     for other in ["bob", "Root", "root ", "roo"] {
@@ -112,19 +130,19 @@ fn a_bad_token_is_rejected_beside_a_good_certificate() {
 fn what_no_rule_allows_is_denied_and_counted() {
     let dir = TestDir::new();
     let guard = guard_with_all(&dir, &dir.ed25519("ed"));
-    let require = |name, action| guard.require(&credentials(Some(name), None), action).map(drop);
-    assert_eq!(require("root", Action::Produce), Ok(()));
-    assert_eq!(require("bob", Action::Consume), Ok(()));
-    let denied = [("root", Action::Consume), ("bob", Action::Produce), ("eve", Action::Metrics)];
-    for (name, action) in denied {
-        let rejected = require(name, action).expect_err(name);
-        assert_eq!(
-            (rejected, &*rejected.to_string()),
-            (Refusal::Denied(Denied), "permission denied")
-        );
+    let named = |name: &str| Subject::Named { name: name.to_owned(), expires_at_s: None };
+    require(&guard, &named("root"), Action::Produce).expect("allowed");
+    require(&guard, &named("bob"), Action::Consume).expect("allowed");
+    for (subject, action) in [
+        (named("root"), Action::Consume),
+        (named("bob"), Action::Produce),
+        (named("eve"), Action::Metrics),
+        (Subject::Anonymous, Action::Consume),
+    ] {
+        let rejected = require(&guard, &subject, action);
+        assert!(matches!(rejected, Err(AccessError::Denied { .. })), "{subject}: {rejected:?}");
     }
-    assert_eq!((guard.n_unauthenticated(), guard.n_denied()), (0, 3));
-    assert_eq!(guard.authorize(&Subject::Anonymous, Action::Consume), Err(Denied));
+    assert_eq!((guard.n_unauthenticated(), guard.n_denied()), (0, 4));
 }
 
 #[test]
@@ -133,20 +151,19 @@ fn a_stream_ends_when_its_token_does_or_the_rules_change() {
     let key = dir.ed25519("ed");
     let guard = guard_with_all(&dir, &key);
     let token = token_of(&key.private, "root");
-    let subject =
-        guard.require(&credentials(None, Some(&token)), Action::Produce).expect("allowed");
+    let subject = authenticate(&guard, &credentials(None, Some(&token))).expect("known");
     let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject else {
         panic!("a token")
     };
     assert!(expires_at_s > now_s() + 60, "the leeway is part of it");
-    assert_eq!(guard.require_still(&subject, Action::Produce), Ok(()));
+    require(&guard, &subject, Action::Produce).expect("allowed");
     let expired = Subject::Named { name: "root".into(), expires_at_s: Some(now_s()) };
-    let rejected = guard.require_still(&expired, Action::Produce).expect_err("expired");
-    assert!(matches!(rejected, Refusal::Unauthenticated(_)));
+    let rejected = require(&guard, &expired, Action::Produce).expect_err("expired");
+    assert!(matches!(rejected, AccessError::Unauthenticated(_)));
     dir.public("policy.csv", POLICY.replace("root", "eve"));
     assert_eq!(guard.reload_if_changed(), [Reload::Unchanged, Reload::Reloaded]);
-    let rejected = guard.require_still(&subject, Action::Produce);
-    assert_eq!(rejected, Err(Refusal::Denied(Denied)));
+    let rejected = require(&guard, &subject, Action::Produce);
+    assert!(matches!(rejected, Err(AccessError::Denied { .. })), "{rejected:?}");
 }
 
 #[test]
@@ -166,7 +183,7 @@ fn files_of_both_kinds_are_reloaded() {
     let new = dir.ed25519("new");
     let guard = guard_with_all(&dir, &old);
     let token = token_of(&new.private, "root");
-    let known = |guard: &Guard| guard.authenticate(&credentials(None, Some(&token))).is_ok();
+    let known = |guard: &Guard| authenticate(guard, &credentials(None, Some(&token))).is_ok();
     assert!(!known(&guard));
     let replace = |by: &Path, file: &Path| std::fs::rename(by, file).expect("renamed");
     replace(&new.public, &old.public);
@@ -182,8 +199,8 @@ fn a_certificate_that_has_expired_meanwhile_is_none() {
         certificate_expires_at_s,
         bearer: None,
     };
-    assert!(guard.authenticate(&until(Some(1))).is_err());
+    assert!(authenticate(&guard, &until(Some(1))).is_err());
     let later = now_s() + 60;
-    let subject = guard.authenticate(&until(Some(later))).expect("still valid");
+    let subject = authenticate(&guard, &until(Some(later))).expect("still valid");
     assert_eq!(subject, Subject::Named { name: "root".to_owned(), expires_at_s: Some(later) });
 }

@@ -42,7 +42,6 @@ pub struct TlsAcceptor {
 impl ServerTls {
     /// Creates an acceptor for connections with this protocol.
     #[must_use]
-    #[doc(hidden)]
     pub fn acceptor(self: &Arc<Self>, alpn: Alpn) -> TlsAcceptor {
         TlsAcceptor { tls: Arc::clone(self), alpn, skips_client_auth: false }
     }

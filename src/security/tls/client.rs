@@ -43,7 +43,7 @@ impl ClientTls {
     }
 
     /// Reloads the files if they changed. If they can't be used, the old ones stay in use. Blocks on the disk.
-    pub fn reload_if_changed(&self) -> Reloaded {
+    pub(crate) fn reload_if_changed(&self) -> Reloaded {
         self.current.reload_if_changed().into()
     }
 

@@ -35,8 +35,7 @@ impl ClientTls {
     /// Creates a connector. Each address of a host has `within` to connect, handshake included. The DNS lookup has a
     /// deadline of its own.
     #[must_use]
-    #[doc(hidden)]
-    pub fn connector(self: &Arc<Self>, within: Duration) -> TlsConnector {
+    pub(crate) fn connector(self: &Arc<Self>, within: Duration) -> TlsConnector {
         TlsConnector { tls: Arc::clone(self), within, alpn: Alpn::Http2 }
     }
 }

@@ -115,7 +115,7 @@ pub enum ConnectError {
 /// Why a verified certificate has no subject.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum SubjectError {
+pub(crate) enum SubjectError {
     /// The certificate can't be parsed.
     #[error("the client's certificate can't be read")]
     Unreadable,

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use arc_swap::Guard;
 use rustls::client::WebPkiServerVerifier;
@@ -16,7 +15,7 @@ use super::load::{Identity, VERSIONS, provider, setup_error};
 use super::validity::Validity;
 use super::{IdentityFiles, Reloaded, TlsError, pem};
 use crate::security::file::read_public;
-use crate::security::reload::{FileSource, LiveValue, reload_every};
+use crate::security::reload::{FileSource, LiveValue};
 
 /// The files of a server: its certificate, and the CAs that sign the certificates of its clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,12 +59,6 @@ impl ServerTls {
     /// Why the last reload has rejected the files, if it has.
     pub(crate) fn rejection(&self) -> Option<String> {
         self.current.rejection()
-    }
-
-    /// Calls [`reload_if_changed`](Self::reload_if_changed) each `period`, until the future is dropped. Must be polled
-    /// within a Tokio runtime.
-    pub async fn reload_every(self: Arc<Self>, period: Duration) {
-        reload_every(period, move || self.reload_if_changed()).await;
     }
 
     /// Returns the last second in which the server's certificate and its intermediates are all valid, in Unix time.

@@ -14,7 +14,7 @@ use super::whole_name::whole_name;
 /// The subject of a certificate, as ACLs name it: the exact text of the certificate, neither trimmed nor in another
 /// case. It is never empty, and has no control characters.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct CertificateSubject {
+pub(crate) struct CertificateSubject {
     name: String,
     whole_name: String,
     expires_at_s: u64,
@@ -24,7 +24,9 @@ pub struct CertificateSubject {
 ///
 /// # Errors
 /// The certificate is verified, but doesn't have exactly one valid common name.
-pub fn peer_subject<S>(stream: &TlsStream<S>) -> Result<Option<CertificateSubject>, SubjectError> {
+pub(crate) fn peer_subject<S>(
+    stream: &TlsStream<S>,
+) -> Result<Option<CertificateSubject>, SubjectError> {
     let (_, connection) = stream.get_ref();
     let chain = connection.peer_certificates().unwrap_or_default();
     chain.first().map(CertificateSubject::of).transpose()
@@ -35,7 +37,7 @@ impl CertificateSubject {
     ///
     /// # Errors
     /// There isn't exactly one common name, or it is empty, has control characters or isn't UTF-8.
-    pub fn of(certificate: &CertificateDer<'_>) -> Result<CertificateSubject, SubjectError> {
+    pub(crate) fn of(certificate: &CertificateDer<'_>) -> Result<CertificateSubject, SubjectError> {
         let (_, certificate) =
             parse_x509_certificate(certificate).map_err(|_| SubjectError::Unreadable)?;
         let mut names = certificate.subject().iter_common_name();
@@ -55,7 +57,7 @@ impl CertificateSubject {
 
     /// Returns the common name.
     #[must_use]
-    pub fn as_str(&self) -> &str {
+    pub(crate) fn as_str(&self) -> &str {
         &self.name
     }
 
@@ -66,7 +68,7 @@ impl CertificateSubject {
 
     /// Returns the last second in which the certificate is valid, in seconds since 1970.
     #[must_use]
-    pub const fn expires_at_s(&self) -> u64 {
+    pub(crate) const fn expires_at_s(&self) -> u64 {
         self.expires_at_s
     }
 }

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The longest token that is parsed.
-pub const MAX_TOKEN_BYTES: usize = 8 * 1024;
+pub(crate) const MAX_TOKEN_BYTES: usize = 8 * 1024;
 
 /// The maximum leeway for clock skew between this machine and an issuer.
-pub const MAX_LEEWAY: Duration = Duration::from_secs(30);
+pub(crate) const MAX_LEEWAY: Duration = Duration::from_secs(30);
 
 /// The default leeway for clock skew.
 pub const DEFAULT_LEEWAY: Duration = MAX_LEEWAY;

@@ -80,14 +80,6 @@ pub enum KeyError {
         /// The reason why the key is unusable.
         reason: String,
     },
-    /// Two keys have the same id. Not used: both keys are tried instead.
-    #[error("two keys for {algorithm} have the id `{kid}`")]
-    DuplicateKeyId {
-        /// The id that both keys have.
-        kid: String,
-        /// The algorithm of both keys.
-        algorithm: &'static str,
-    },
     /// There is no key to verify tokens with.
     #[error("no key file is given to verify tokens with")]
     NoKeys,

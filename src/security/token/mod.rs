@@ -20,11 +20,11 @@ mod public_key;
 mod signing_key;
 mod verifier;
 
-pub use claims::Claims;
-pub use config::{DEFAULT_LEEWAY, MAX_LEEWAY, MAX_TOKEN_BYTES, TokenConfig};
-pub use error::{KeyError, TokenError};
+pub(crate) use config::MAX_TOKEN_BYTES;
+pub use config::{DEFAULT_LEEWAY, TokenConfig};
+pub(crate) use error::{KeyError, TokenError};
 pub use issue::{NewToken, issue};
-pub use parts::Unverified;
+pub(crate) use parts::Unverified;
 pub(super) use parts::has_token_form;
 pub(crate) use provider_keys::ProviderKeys;
 pub use signing_key::SigningKey;

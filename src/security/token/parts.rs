@@ -63,7 +63,7 @@ pub(in crate::security) fn has_token_form(text: &str) -> bool {
 
 /// Header and claims of a token that was not verified: anybody can have written them.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Unverified {
+pub(crate) struct Unverified {
     /// The header.
     pub header: Map<String, Value>,
     /// The claims.
@@ -76,7 +76,7 @@ impl Unverified {
     /// # Errors
     ///
     /// The token is too long, or isn't two JSON objects and a signature.
-    pub fn read(token: &str) -> Result<Unverified, TokenError> {
+    pub(crate) fn read(token: &str) -> Result<Unverified, TokenError> {
         if token.len() > MAX_TOKEN_BYTES {
             return Err(TokenError::TooLong);
         }

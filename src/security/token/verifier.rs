@@ -28,16 +28,7 @@ pub struct Verifier {
 }
 
 impl Verifier {
-    /// Loads the keys.
-    ///
-    /// # Errors
-    ///
-    /// A key file can't be used, there is no key, or the leeway is too long.
-    pub fn new(config: TokenConfig) -> Result<Verifier, KeyError> {
-        Verifier::with_providers(config, Vec::new())
-    }
-
-    /// Like [`Verifier::new`], but also uses the keys of identity providers. The caller has those fetched.
+    /// Loads the key files, and also uses the keys of identity providers. The caller has those fetched.
     pub(crate) fn with_providers(
         config: TokenConfig,
         providers: Vec<Arc<ProviderKeys>>,
@@ -65,7 +56,6 @@ impl Verifier {
     /// # Errors
     ///
     /// The token is rejected. The error says why, for logs.
-    #[doc(hidden)]
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let parts = TokenParts::of(token)?;
         let subject_claim = self.check_signature(&parts)?;

@@ -30,7 +30,7 @@ mod verifier;
 
 pub(crate) use accounts::Session;
 pub(crate) use error::LoginError;
-pub use error::{PasswordError, UsersError};
+pub use error::PasswordError;
 pub(crate) use exchange::ScramExchange;
 pub(crate) use keys::{new_salted_password, new_user, random};
 pub(crate) use password::{MAX_PASSWORD_BYTES, Password};

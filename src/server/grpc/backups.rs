@@ -19,7 +19,7 @@ use crate::log::{
 use crate::server::admission::{Action, Caller, Need};
 use crate::service::LogHandle;
 use crate::wire::status::with_code;
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
 /// Only the policy file allows backups.
 const BACKUP: Need = Need::InFile(Action::Consume);
@@ -33,8 +33,8 @@ const MAX_IDS: usize = 256;
 /// Streams the catalog. Its messages are made as the caller takes them, from one version that the stream keeps.
 pub(super) async fn catalog(
     service: &LogService,
-    request: Request<extended::GetCatalogRequest>,
-) -> Result<Records<extended::CatalogPart>, Status> {
+    request: Request<v1::GetCatalogRequest>,
+) -> Result<Records<v1::CatalogPart>, Status> {
     let caller = target::caller(&request);
     let only = &request.get_ref().only;
     let only =
@@ -45,7 +45,7 @@ pub(super) async fn catalog(
         let ids = request.get_ref().deleted_among.iter().filter_map(|id| LogId::parse(id));
         let deleted = logs.deleted_among(ids.collect()).await.map_err(|error| status(&error))?;
         let deleted_log_ids = deleted.iter().map(LogId::to_string).collect();
-        let part = extended::CatalogPart { deleted_log_ids, ..Default::default() };
+        let part = v1::CatalogPart { deleted_log_ids, ..Default::default() };
         return Ok(Box::pin(stream::iter([Ok(part)])));
     }
 
@@ -66,7 +66,7 @@ pub(super) async fn catalog(
     });
     let parts =
         logs.flat_map(move |log| parts(stable.of(&log), log, baselines.as_ref(), with_summaries));
-    let parts = parts.map(move |part| extended::CatalogPart { has_stored_access, ..part });
+    let parts = parts.map(move |part| v1::CatalogPart { has_stored_access, ..part });
     Ok(Box::pin(stream::iter(parts.chain(ids.into_iter().flatten()).map(Ok))))
 }
 
@@ -76,9 +76,9 @@ fn parts(
     log: LogEntry,
     baselines: Option<&Baselines>,
     with_summary: bool,
-) -> impl Iterator<Item = extended::CatalogPart> + use<> {
+) -> impl Iterator<Item = v1::CatalogPart> + use<> {
     let numbers = &log.numbers;
-    let mut first = Some(extended::CatalogPart {
+    let mut first = Some(v1::CatalogPart {
         log: log.name.to_string(),
         log_id: log.id.to_string(),
         stable_offset: stable.0,
@@ -100,12 +100,12 @@ fn parts(
         let part = first.take().or_else(|| cursors.first().map(|_| Default::default()))?;
         after = cursors.last().map(|cursor| cursor.name.clone()).unwrap_or_default();
         let cursors = cursors.into_iter().map(|it| CursorStatus::of(it.clone(), it.offset).into());
-        Some(extended::CatalogPart { cursors: cursors.collect(), ..part })
+        Some(v1::CatalogPart { cursors: cursors.collect(), ..part })
     })
 }
 
 /// The messages for the transactional ids. There is at least one, which tells this server from one that sends no ids.
-fn id_parts(catalog: Arc<Catalog>, caller: Caller) -> impl Iterator<Item = extended::CatalogPart> {
+fn id_parts(catalog: Arc<Catalog>, caller: Caller) -> impl Iterator<Item = v1::CatalogPart> {
     let mut after = Some(String::new());
     iter::from_fn(move || {
         let states = Vec::from_iter(catalog.transactions_after(&after.take()?).take(MAX_IDS));
@@ -126,7 +126,7 @@ fn id_parts(catalog: Arc<Catalog>, caller: Caller) -> impl Iterator<Item = exten
                 used_us,
             });
         }
-        Some(extended::CatalogPart { transactional_ids: Some(page), ..Default::default() })
+        Some(v1::CatalogPart { transactional_ids: Some(page), ..Default::default() })
     })
 }
 
@@ -144,20 +144,20 @@ async fn permitted<T>(
 
 pub(super) async fn outcomes(
     service: &LogService,
-    request: Request<extended::GetOutcomesRequest>,
-) -> Result<extended::GetOutcomesResponse, Status> {
+    request: Request<v1::GetOutcomesRequest>,
+) -> Result<v1::GetOutcomesResponse, Status> {
     let message = request.get_ref();
     let (_, log) = permitted(service, &request, (&message.log, &message.log_id), BACKUP).await?;
     // The caller may have got the log's end from another node, and this one has to be at least as far.
     log.latest_info().await.map_err(|error| status(&error))?;
     let outcomes = ResponseMemory::of(&request)?.read(|| log.outcomes(), Vec::len).await;
-    Ok(extended::GetOutcomesResponse { outcomes: outcomes.map_err(|error| status(&error))?.into() })
+    Ok(v1::GetOutcomesResponse { outcomes: outcomes.map_err(|error| status(&error))?.into() })
 }
 
 pub(super) async fn frames(
     service: &LogService,
-    request: Request<extended::ReadFramesRequest>,
-) -> Result<extended::ReadFramesResponse, Status> {
+    request: Request<v1::ReadFramesRequest>,
+) -> Result<v1::ReadFramesResponse, Status> {
     let message = request.get_ref();
     // A reader that follows a topic asks for an empty range, to learn the tag of the record before it.
     let is_for_tag = message.offset == message.end_offset
@@ -183,7 +183,7 @@ pub(super) async fn frames(
     let (frames, table) = read.map_err(|error| status(&error))?;
     check_accepted(&name, &frames, message)?;
 
-    Ok(extended::ReadFramesResponse {
+    Ok(v1::ReadFramesResponse {
         frames: frames.bytes.into(),
         next_offset: frames.next.0,
         starts_segment: frames.starts_segment,
@@ -202,10 +202,10 @@ pub(super) async fn frames(
     })
 }
 
-async fn missing_files(log: &LogHandle) -> Result<extended::ReadFramesResponse, Status> {
+async fn missing_files(log: &LogHandle) -> Result<v1::ReadFramesResponse, Status> {
     let missing = log.missing_files().await.map_err(|error| status(&error))?;
     let bounds = missing.offsets.iter().flat_map(|offsets| [offsets.start.0, offsets.end.0]);
-    Ok(extended::ReadFramesResponse {
+    Ok(v1::ReadFramesResponse {
         missing_offsets: bounds.collect(),
         lacks_only_files: missing.explains_damage,
         ..Default::default()
@@ -216,7 +216,7 @@ async fn missing_files(log: &LogHandle) -> Result<extended::ReadFramesResponse, 
 fn check_accepted(
     log: &LogName,
     frames: &Frames,
-    request: &extended::ReadFramesRequest,
+    request: &v1::ReadFramesRequest,
 ) -> Result<(), Status> {
     // Error `newer_format`: `ReadFrames` has met records of transactions, and the client doesn't set
     // `accepts_transactions`. Upgrade it.

@@ -5,16 +5,16 @@ use tonic::Status;
 use super::status::{invalid, with_record_number};
 use crate::server::limits::timestamps::check_unit;
 use crate::service::{Batch, NewRecord, Offset};
-use crate::wire::extended;
+use crate::wire::v1;
 
 /// The batch of a `ProduceRequest`.
-pub(super) fn of_one(request: extended::ProduceRequest) -> Result<Batch, Status> {
+pub(super) fn of_one(request: v1::ProduceRequest) -> Result<Batch, Status> {
     let expected_offset = request.expected_offset.map(Offset);
     Ok(Batch { records: vec![new_record(request.record)?], expected_offset })
 }
 
 /// The batch of a `ProduceBatchRequest`.
-pub(super) fn of_many(request: extended::ProduceBatchRequest) -> Result<Batch, Status> {
+pub(super) fn of_many(request: v1::ProduceBatchRequest) -> Result<Batch, Status> {
     let is_copy = request.records.iter().any(is_from_a_log);
     let records = request.records.into_iter().zip(1..).map(|(record, number)| {
         convert(record, is_copy).map_err(|status| with_record_number(status, number))
@@ -24,7 +24,7 @@ pub(super) fn of_many(request: extended::ProduceBatchRequest) -> Result<Batch, S
 }
 
 /// Checks and converts one record of a request.
-pub(super) fn new_record(record: Option<extended::Record>) -> Result<NewRecord, Status> {
+pub(super) fn new_record(record: Option<v1::Record>) -> Result<NewRecord, Status> {
     // Error `missing_record`: The request has no record.
     let missing =
         || invalid("missing_record", "the request has no record", "set its field `record`");
@@ -34,12 +34,12 @@ pub(super) fn new_record(record: Option<extended::Record>) -> Result<NewRecord, 
 }
 
 /// Whether a record was read from a log. The first one of a standalone log can't be told from a new one.
-const fn is_from_a_log(record: &extended::Record) -> bool {
+const fn is_from_a_log(record: &v1::Record) -> bool {
     record.offset != 0 || record.term != 0
 }
 
 /// The timestamp of a copy is in microseconds, even if it looks like another unit.
-fn convert(record: extended::Record, is_copy: bool) -> Result<NewRecord, Status> {
+fn convert(record: v1::Record, is_copy: bool) -> Result<NewRecord, Status> {
     let record = NewRecord::from(record);
     // Error `timestamp_unit`: `timestamp_us` doesn't seem to be in microseconds: it would be a time between 1973 and
     // 2100 if it were in seconds, milliseconds or nanoseconds. The check is skipped if any record of the request has an

@@ -7,13 +7,13 @@ use super::{access, target};
 use crate::server::admission::{Action, Need};
 use crate::service::audit::Event;
 use crate::service::{BucketAction, LogRegistry};
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
 pub(super) async fn ask(
     logs: &LogRegistry,
     request: Request<v1::BucketRequest>,
     action: BucketAction,
-) -> Result<Response<extended::BucketStatus>, Status> {
+) -> Result<Response<v1::BucketStatus>, Status> {
     if action != BucketAction::Status {
         target::caller(&request)
             .require_for_all(Need::InFile(Action::Admin))

@@ -39,8 +39,8 @@ use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::LogRegistry;
 use crate::telemetry::Protocol;
 use crate::wire::LOG_NAME;
-use crate::wire::extended::log_server::LogServer;
-use crate::wire::extended::logs_server::LogsServer;
+use crate::wire::v1::log_server::LogServer;
+use crate::wire::v1::logs_server::LogsServer;
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const DETAILS: HeaderName = HeaderName::from_static("grpc-status-details-bin");

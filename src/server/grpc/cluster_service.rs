@@ -6,8 +6,8 @@ use tonic::{Code, Request, Response, Status};
 
 use super::status::{invalid, status, with_code};
 use crate::service::{ClusterChange, LogRegistry, TAKES_NO_PART};
-use crate::wire::extended::cluster_server::{Cluster, ClusterServer};
 use crate::wire::v1;
+use crate::wire::v1::cluster_server::{Cluster, ClusterServer};
 
 /// Implements the methods, over a log.
 pub(super) struct ClusterService {

@@ -18,7 +18,7 @@ use crate::server::Shutdown;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError, search};
 use crate::wire::codec::bad_filter;
-use crate::wire::extended;
+use crate::wire::v1;
 
 /// The size of a chunk for a stream with one record in each message.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -66,7 +66,7 @@ struct ChunkReader {
 
 /// Streams all records from `from` on, forever. If that offset is past the end of the log, waits for it, as the Go
 /// original does.
-pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<extended::ConsumeResponse> {
+pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::ConsumeResponse> {
     let limits = ScanLimits {
         end: None,
         max_records: CHUNK_RECORDS,
@@ -84,7 +84,7 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<extended::C
         has_sent: false,
     };
     let message =
-        |record: crate::service::Record| extended::ConsumeResponse { record: Some(record.into()) };
+        |record: crate::service::Record| v1::ConsumeResponse { record: Some(record.into()) };
     Box::pin(reader.into_chunks().flat_map(move |chunk| match chunk {
         Ok(chunk) => {
             stream::iter(chunk.records).map(move |record| Ok(message(record))).left_stream()
@@ -96,10 +96,10 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<extended::C
 /// Streams records in batches, with the limits in the request.
 pub(super) async fn in_batches(
     source: LogSource,
-    request: &extended::ConsumeBatchRequest,
+    request: &v1::ConsumeBatchRequest,
     filter: Option<RecordFilter>,
     filter_memory: Reservation,
-) -> Result<Records<extended::ConsumeBatchResponse>, ServiceError> {
+) -> Result<Records<v1::ConsumeBatchResponse>, ServiceError> {
     let or_default = |requested: u32, default: u32, max: u32| {
         (if requested == 0 { default } else { requested.min(max) }) as usize
     };
@@ -128,10 +128,10 @@ pub(super) async fn in_batches(
         has_sent: false,
     };
 
-    let message = |chunk: Chunk| extended::ConsumeBatchResponse {
+    let message = |chunk: Chunk| v1::ConsumeBatchResponse {
         next_offset: Some(chunk.next.0),
-        records: chunk.records.into_iter().map(extended::Record::from).collect(),
-        missing: chunk.missing.into_iter().map(extended::Missing::from).collect(),
+        records: chunk.records.into_iter().map(v1::Record::from).collect(),
+        missing: chunk.missing.into_iter().map(v1::Missing::from).collect(),
     };
     let messages = reader.into_chunks().map(move |chunk| match chunk {
         Ok(chunk) => Ok(message(chunk)),
@@ -141,10 +141,8 @@ pub(super) async fn in_batches(
 }
 
 /// Checks the filter of a request; `None` if it has no condition.
-pub(super) fn filter_of(
-    request: &extended::ConsumeBatchRequest,
-) -> Result<Option<RecordFilter>, Status> {
-    let Some(extended::Filter { key, headers, grep, inverted_grep }) = &request.filter else {
+pub(super) fn filter_of(request: &v1::ConsumeBatchRequest) -> Result<Option<RecordFilter>, Status> {
+    let Some(v1::Filter { key, headers, grep, inverted_grep }) = &request.filter else {
         return Ok(None);
     };
     let mut filter = RecordFilter { key: key.as_deref().map(Vec::from), ..RecordFilter::default() };
@@ -305,10 +303,9 @@ mod tests {
     }
 
     fn message_bytes(chunk: Chunk) -> usize {
-        let records = chunk.records.into_iter().map(extended::Record::from).collect();
-        let missing = chunk.missing.into_iter().map(extended::Missing::from).collect();
-        extended::ConsumeBatchResponse { records, missing, next_offset: Some(u64::MAX) }
-            .encoded_len()
+        let records = chunk.records.into_iter().map(v1::Record::from).collect();
+        let missing = chunk.missing.into_iter().map(v1::Missing::from).collect();
+        v1::ConsumeBatchResponse { records, missing, next_offset: Some(u64::MAX) }.encoded_len()
     }
 
     #[test]

@@ -10,7 +10,6 @@ use crate::log::{LogName, Offset, ResetOptions, ResetTo};
 use crate::server::admission::{Action, Admission, Caller, Need};
 use crate::service::audit::Event;
 use crate::service::{LogRegistry, Logs};
-use crate::wire::extended;
 use crate::wire::v1::{self, reset_group_offsets_request::To, reset_group_request};
 
 pub(super) async fn list(
@@ -30,7 +29,7 @@ pub(super) async fn list(
 pub(super) async fn get(
     logs: &LogRegistry,
     request: Request<v1::GetGroupRequest>,
-) -> Result<extended::Group, Status> {
+) -> Result<v1::Group, Status> {
     let caller = target::caller(&request);
     let group = request.into_inner().group;
     require(&caller, &group, Need::SeeGroup)?;
@@ -134,7 +133,7 @@ pub(super) async fn find_stored_commits(
     logs: &LogRegistry,
     admission: &Admission,
     caller: &Caller,
-    updates: &[extended::CursorUpdate],
+    updates: &[v1::CursorUpdate],
 ) -> Result<Vec<bool>, Status> {
     let allowed = Vec::from_iter(updates.iter().map(|update| {
         let log = admission.log_name(&update.log).ok()?;

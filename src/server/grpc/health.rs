@@ -14,8 +14,8 @@ use super::long_calls::LongCall;
 use super::status::status;
 use crate::server::Shutdown;
 use crate::service::{LogRegistry, ServiceError};
-use crate::wire::extended::log_server::LogServer;
-use crate::wire::extended::logs_server::LogsServer;
+use crate::wire::v1::log_server::LogServer;
+use crate::wire::v1::logs_server::LogsServer;
 
 /// Implements the health service for one log.
 pub(super) struct HealthService {
@@ -94,24 +94,24 @@ struct StatusWatch {
 }
 
 impl StatusWatch {
-    async fn wait_for_readiness(&self, is_ready: bool) {
-        self.logs.opened().await.backend.wait_for_readiness(is_ready).await;
-    }
-
     /// Waits for the next change of the status. `None` once the client knows that the server stops.
     async fn next(&mut self) -> Option<ServingStatus> {
+        let logs = &self.logs;
+        let readiness = |is_ready| async move {
+            logs.opened().await.backend.wait_for_readiness(is_ready).await
+        };
         let next = match self.last_sent {
             ServingStatus::Serving => {
                 tokio::select! {
                     () = self.shutdown.requested() => {}
-                    () = self.wait_for_readiness(false) => {}
+                    () = readiness(false) => {}
                 }
                 ServingStatus::NotServing
             }
             ServingStatus::NotServing if !self.shutdown.is_requested() => {
                 tokio::select! {
                     () = self.shutdown.requested() => return None,
-                    () = self.wait_for_readiness(true) => ServingStatus::Serving,
+                    () = readiness(true) => ServingStatus::Serving,
                 }
             }
             // The service is unknown, and stays so.

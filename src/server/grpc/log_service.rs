@@ -28,7 +28,7 @@ use crate::service::{
     self, Append, Batch, LogHandle, LogRegistry, Offset, Producer, Queued, Receipt, Record,
     ServerInfo, ServerRole, ServiceError, SubmitError,
 };
-use crate::wire::{ALLOW_UNCONFIRMED, extended};
+use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
 /// The metadata key that marks a response whose offsets may be stale.
 const UNCONFIRMED: &str = "proglog-unconfirmed";
@@ -84,47 +84,47 @@ impl LogService {
 }
 
 #[tonic::async_trait]
-impl extended::log_server::Log for LogService {
+impl v1::log_server::Log for LogService {
     type ProduceStreamStream = Acknowledgements;
-    type ConsumeStreamStream = Records<extended::ConsumeResponse>;
-    type ConsumeBatchStream = Records<extended::ConsumeBatchResponse>;
+    type ConsumeStreamStream = Records<v1::ConsumeResponse>;
+    type ConsumeBatchStream = Records<v1::ConsumeBatchResponse>;
 
     async fn produce(
         &self,
-        request: Request<extended::ProduceRequest>,
-    ) -> Result<Response<extended::ProduceResponse>, Status> {
+        request: Request<v1::ProduceRequest>,
+    ) -> Result<Response<v1::ProduceResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let producer = target::producer(&request, None)?;
         let name = target::name(&request);
         let batch = batch::of_one(request.into_inner())?;
         let (receipt, _) = self.append((&name, &log), batch, producer).await?;
         let offset = receipt.appended.first_offset;
-        Ok(with_summary(Some(offset), extended::ProduceResponse { offset: offset.0 }))
+        Ok(with_summary(Some(offset), v1::ProduceResponse { offset: offset.0 }))
     }
 
     async fn produce_batch(
         &self,
-        request: Request<extended::ProduceBatchRequest>,
-    ) -> Result<Response<extended::ProduceBatchResponse>, Status> {
+        request: Request<v1::ProduceBatchRequest>,
+    ) -> Result<Response<v1::ProduceBatchResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let producer = target::producer(&request, request.get_ref().producer.as_ref())?;
         let name = target::name(&request);
         let batch = batch::of_many(request.into_inner())?;
         let (receipt, n_expired) = self.append((&name, &log), batch, producer).await?;
         let Receipt { appended, is_duplicate } = receipt;
-        let response = extended::ProduceBatchResponse {
+        let response = v1::ProduceBatchResponse {
             duplicate: is_duplicate,
             n_expired,
             first_offset: appended.first_offset.0,
             last_offset: appended.last_offset.0,
-            durability: extended::Durability::from(appended.durability).into(),
+            durability: v1::Durability::from(appended.durability).into(),
         };
         Ok(with_summary(Some(appended.first_offset), response))
     }
 
     async fn produce_stream(
         &self,
-        request: Request<Streaming<extended::ProduceRequest>>,
+        request: Request<Streaming<v1::ProduceRequest>>,
     ) -> Result<Response<Acknowledgements>, Status> {
         let long = LongCall::of(&request)?;
         target::expect_no_key(&request)?;
@@ -145,20 +145,20 @@ impl extended::log_server::Log for LogService {
 
     async fn consume(
         &self,
-        request: Request<extended::ConsumeRequest>,
-    ) -> Result<Response<extended::ConsumeResponse>, Status> {
+        request: Request<v1::ConsumeRequest>,
+    ) -> Result<Response<v1::ConsumeResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let memory = ResponseMemory::of(&request)?;
         let offset = Offset(request.into_inner().offset);
         let found = memory.read(|| log.read(offset), Record::memory_bytes).await;
         let record = found.map_err(|error| status(&error))?;
-        Ok(with_summary(Some(offset), extended::ConsumeResponse { record: Some(record.into()) }))
+        Ok(with_summary(Some(offset), v1::ConsumeResponse { record: Some(record.into()) }))
     }
 
     async fn consume_stream(
         &self,
-        request: Request<extended::ConsumeRequest>,
-    ) -> Result<Response<Records<extended::ConsumeResponse>>, Status> {
+        request: Request<v1::ConsumeRequest>,
+    ) -> Result<Response<Records<v1::ConsumeResponse>>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let source = self.source(log, &request)?;
         let long = LongCall::of(&request)?;
@@ -168,8 +168,8 @@ impl extended::log_server::Log for LogService {
 
     async fn consume_batch(
         &self,
-        request: Request<extended::ConsumeBatchRequest>,
-    ) -> Result<Response<Records<extended::ConsumeBatchResponse>>, Status> {
+        request: Request<v1::ConsumeBatchRequest>,
+    ) -> Result<Response<Records<v1::ConsumeBatchResponse>>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let source = self.source(log, &request)?;
         let long = request.get_ref().follow.then(|| LongCall::of(&request)).transpose()?;
@@ -186,18 +186,18 @@ impl extended::log_server::Log for LogService {
 
     async fn get_servers(
         &self,
-        _: Request<extended::GetServersRequest>,
-    ) -> Result<Response<extended::GetServersResponse>, Status> {
+        _: Request<v1::GetServersRequest>,
+    ) -> Result<Response<v1::GetServersResponse>, Status> {
         let response = match self.logs.cluster() {
             Some(cluster) => {
                 let server = |server| server_of_cluster(server, &self.endpoint);
                 let servers = cluster.servers.into_iter().filter_map(server).collect();
-                extended::GetServersResponse { servers, cluster_id: cluster.id }
+                v1::GetServersResponse { servers, cluster_id: cluster.id }
             }
             // A client that gets an empty list retries. One that is told of a single node might stay with it.
-            None if self.logs.is_replicated() => extended::GetServersResponse::default(),
-            None => extended::GetServersResponse {
-                servers: vec![extended::Server {
+            None if self.logs.is_replicated() => v1::GetServersResponse::default(),
+            None => v1::GetServersResponse {
+                servers: vec![v1::Server {
                     id: "standalone".to_owned(),
                     rpc_addr: self.endpoint.address().to_owned(),
                     is_leader: true,
@@ -210,8 +210,8 @@ impl extended::log_server::Log for LogService {
 
     async fn get_log(
         &self,
-        request: Request<extended::GetLogRequest>,
-    ) -> Result<Response<extended::GetLogResponse>, Status> {
+        request: Request<v1::GetLogRequest>,
+    ) -> Result<Response<v1::GetLogResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let allowed = request.metadata().get(ALLOW_UNCONFIRMED);
         let is_unconfirmed =
@@ -236,13 +236,13 @@ impl extended::log_server::Log for LogService {
 }
 
 /// A node as `GetServers` lists it. One that clients of this endpoint can't reach is left out.
-fn server_of_cluster(server: ServerInfo, endpoint: &GrpcEndpoint) -> Option<extended::Server> {
+fn server_of_cluster(server: ServerInfo, endpoint: &GrpcEndpoint) -> Option<v1::Server> {
     let address = match endpoint {
         GrpcEndpoint::Internal(_) => server.grpc_address,
         GrpcEndpoint::External(_) => server.external_grpc_address,
     };
     let is_leader = server.role == ServerRole::Leader;
-    Some(extended::Server { id: server.name, rpc_addr: address?, is_leader })
+    Some(v1::Server { id: server.name, rpc_addr: address?, is_leader })
 }
 
 /// The summary of a unary response for the request log.
@@ -267,7 +267,7 @@ fn with_summary<T: Message>(offset: Option<Offset>, message: T) -> Response<T> {
 async fn describe(
     log: &LogHandle,
     timestamps_us: &[u64],
-) -> Result<extended::GetLogResponse, ServiceError> {
+) -> Result<v1::GetLogResponse, ServiceError> {
     let mut offsets_at = Vec::with_capacity(timestamps_us.len());
     let mut ends_at = Vec::with_capacity(timestamps_us.len());
     for &timestamp_us in timestamps_us {
@@ -280,7 +280,7 @@ async fn describe(
     // Read last, so that none of the offsets above is past the end that it reports.
     let (info, end) = log.info_and_end();
 
-    Ok(extended::GetLogResponse {
+    Ok(v1::GetLogResponse {
         lowest_offset: info.lowest.0,
         next_offset: info.next.0,
         append_offset: Some(end.0),
@@ -290,15 +290,15 @@ async fn describe(
         last_timestamp_us: details.ends.last_timestamp_us,
         n_segments: details.n_segments,
         size_bytes: details.size_bytes,
-        durability: extended::Durability::from(info.durability).into(),
+        durability: v1::Durability::from(info.durability).into(),
         max_record_bytes: info.max_record_bytes,
-        refusal: info.refusal.map(|refusal| extended::Refusal {
+        refusal: info.refusal.map(|refusal| v1::Refusal {
             code: refusal.code().to_owned(),
             message: refusal.to_string(),
         }),
         offsets_at,
         ends_at,
-        checksums: extended::Checksums::from(details.ends.checksums).into(),
+        checksums: v1::Checksums::from(details.ends.checksums).into(),
         n_damaged: details.n_damaged,
         log_id: log.id.to_string(),
     })

@@ -14,8 +14,8 @@ use crate::log::{
 use crate::server::admission::{Action, Need};
 use crate::service::audit::Event;
 use crate::service::{self, BucketAction, ServiceError};
-use crate::wire::extended::log_server::Log;
-use crate::wire::extended::{self, cursor_update};
+use crate::wire::v1::log_server::Log;
+use crate::wire::v1::{self, cursor_update};
 
 /// What it takes to use plain cursors.
 const CURSORS: Need = Need::InFile(Action::Consume);
@@ -43,86 +43,83 @@ impl LogService {
 }
 
 #[tonic::async_trait]
-impl extended::logs_server::Logs for LogService {
+impl v1::logs_server::Logs for LogService {
     type ProduceStreamStream = Acknowledgements;
-    type ConsumeStreamStream = Records<extended::ConsumeResponse>;
-    type ConsumeBatchStream = Records<extended::ConsumeBatchResponse>;
-    type GetCatalogStream = Records<extended::CatalogPart>;
+    type ConsumeStreamStream = Records<v1::ConsumeResponse>;
+    type ConsumeBatchStream = Records<v1::ConsumeBatchResponse>;
+    type GetCatalogStream = Records<v1::CatalogPart>;
 
     async fn produce(
         &self,
-        request: Request<extended::ProduceRequest>,
-    ) -> Responded<extended::ProduceResponse> {
+        request: Request<v1::ProduceRequest>,
+    ) -> Responded<v1::ProduceResponse> {
         Log::produce(self, request).await
     }
 
     async fn produce_batch(
         &self,
-        request: Request<extended::ProduceBatchRequest>,
-    ) -> Responded<extended::ProduceBatchResponse> {
+        request: Request<v1::ProduceBatchRequest>,
+    ) -> Responded<v1::ProduceBatchResponse> {
         Log::produce_batch(self, request).await
     }
 
     async fn produce_stream(
         &self,
-        request: Request<Streaming<extended::ProduceRequest>>,
+        request: Request<Streaming<v1::ProduceRequest>>,
     ) -> Responded<Acknowledgements> {
         Log::produce_stream(self, request).await
     }
 
     async fn consume(
         &self,
-        request: Request<extended::ConsumeRequest>,
-    ) -> Responded<extended::ConsumeResponse> {
+        request: Request<v1::ConsumeRequest>,
+    ) -> Responded<v1::ConsumeResponse> {
         Log::consume(self, request).await
     }
 
     async fn consume_stream(
         &self,
-        request: Request<extended::ConsumeRequest>,
-    ) -> Responded<Records<extended::ConsumeResponse>> {
+        request: Request<v1::ConsumeRequest>,
+    ) -> Responded<Records<v1::ConsumeResponse>> {
         Log::consume_stream(self, request).await
     }
 
     async fn consume_batch(
         &self,
-        request: Request<extended::ConsumeBatchRequest>,
-    ) -> Responded<Records<extended::ConsumeBatchResponse>> {
+        request: Request<v1::ConsumeBatchRequest>,
+    ) -> Responded<Records<v1::ConsumeBatchResponse>> {
         Log::consume_batch(self, request).await
     }
 
-    async fn get_log(
-        &self,
-        request: Request<extended::GetLogRequest>,
-    ) -> Responded<extended::GetLogResponse> {
+    async fn get_log(&self, request: Request<v1::GetLogRequest>) -> Responded<v1::GetLogResponse> {
         Log::get_log(self, request).await
     }
 
     async fn read_frames(
         &self,
-        request: Request<extended::ReadFramesRequest>,
-    ) -> Responded<extended::ReadFramesResponse> {
+        request: Request<v1::ReadFramesRequest>,
+    ) -> Responded<v1::ReadFramesResponse> {
         backups::frames(self, request).await.map(Response::new)
     }
 
     async fn get_catalog(
         &self,
-        request: Request<extended::GetCatalogRequest>,
-    ) -> Responded<Records<extended::CatalogPart>> {
+        request: Request<v1::GetCatalogRequest>,
+    ) -> Responded<Records<v1::CatalogPart>> {
         backups::catalog(self, request).await.map(Response::new)
     }
 
     async fn get_outcomes(
         &self,
-        request: Request<extended::GetOutcomesRequest>,
-    ) -> Responded<extended::GetOutcomesResponse> {
+        request: Request<v1::GetOutcomesRequest>,
+    ) -> Responded<v1::GetOutcomesResponse> {
         backups::outcomes(self, request).await.map(Response::new)
     }
 
     async fn create_log(
         &self,
-        request: Request<extended::CreateLogRequest>,
-    ) -> Responded<extended::LogSummary> {
+        request: Request<v1::CreateLogRequest>,
+    ) -> Responded<v1::LogSummary> {
         let message = request.get_ref();
         let (name, _) = self.named(&request, (&message.log, ""), Need::CreateTopic)?;
         let settings = message.settings.unwrap_or_default().into();
@@ -131,8 +128,8 @@ impl extended::logs_server::Logs for LogService {
 
     async fn configure_log(
         &self,
-        request: Request<extended::ConfigureLogRequest>,
-    ) -> Responded<extended::LogSummary> {
+        request: Request<v1::ConfigureLogRequest>,
+    ) -> Responded<v1::LogSummary> {
         let message = request.get_ref();
         let (name, id) =
             self.named(&request, (&message.log, &message.log_id), Need::ChangeTopic)?;
@@ -146,8 +143,8 @@ impl extended::logs_server::Logs for LogService {
 
     async fn delete_log(
         &self,
-        request: Request<extended::DeleteLogRequest>,
-    ) -> Responded<extended::DeleteLogResponse> {
+        request: Request<v1::DeleteLogRequest>,
+    ) -> Responded<v1::DeleteLogResponse> {
         let message = request.get_ref();
         let (name, id) =
             self.named(&request, (&message.log, &message.log_id), Need::DeleteTopic)?;
@@ -155,28 +152,28 @@ impl extended::logs_server::Logs for LogService {
         permitted.map_err(|refusal| access::status(&refusal))?;
         let event = Event::log_deleted(&name);
         let deleted = target::actor(&request).record(event, self.set()?.delete(&name, id)).await;
-        respond(deleted, |()| extended::DeleteLogResponse {})
+        respond(deleted, |()| v1::DeleteLogResponse {})
     }
 
     async fn truncate_log(
         &self,
-        request: Request<extended::TruncateLogRequest>,
-    ) -> Responded<extended::TruncateLogResponse> {
+        request: Request<v1::TruncateLogRequest>,
+    ) -> Responded<v1::TruncateLogResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Need::Truncate)?;
         let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
         let truncation = log.truncate_before(Offset(message.before));
         respond(target::actor(&request).record_truncation(&name, truncation).await, |lowest| {
-            extended::TruncateLogResponse { lowest_offset: lowest.0 }
+            v1::TruncateLogResponse { lowest_offset: lowest.0 }
         })
     }
 
     async fn list_logs(
         &self,
-        request: Request<extended::ListLogsRequest>,
-    ) -> Responded<extended::ListLogsResponse> {
+        request: Request<v1::ListLogsRequest>,
+    ) -> Responded<v1::ListLogsResponse> {
         let caller = target::caller(&request);
-        let extended::ListLogsRequest { after, limit, only } = request.into_inner();
+        let v1::ListLogsRequest { after, limit, only } = request.into_inner();
         let page = if only.is_empty() {
             let after = page_start(&after)?;
             let limit = (limit > 0).then_some(limit.into());
@@ -186,17 +183,14 @@ impl extended::logs_server::Logs for LogService {
             caller.require(&name, Need::SeeTopic).map_err(|refusal| access::status(&refusal))?;
             self.set()?.describe(&name, None).await.map(|log| (vec![log], None))
         };
-        respond(page, |(logs, next_after)| extended::ListLogsResponse {
+        respond(page, |(logs, next_after)| v1::ListLogsResponse {
             server_settings: self.logs.set().ok().map(|set| set.server_settings().into()),
             logs: logs.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
         })
     }
 
-    async fn create_topic(
-        &self,
-        request: Request<extended::CreateTopicRequest>,
-    ) -> Responded<extended::Topic> {
+    async fn create_topic(&self, request: Request<v1::CreateTopicRequest>) -> Responded<v1::Topic> {
         let message = request.get_ref();
         let (topic, id) = self.named(&request, (&message.topic, ""), Need::CreateTopic)?;
         let n_partitions = message.partitions.unwrap_or(1);
@@ -210,8 +204,8 @@ impl extended::logs_server::Logs for LogService {
 
     async fn configure_topic(
         &self,
-        request: Request<extended::ConfigureTopicRequest>,
-    ) -> Responded<extended::Topic> {
+        request: Request<v1::ConfigureTopicRequest>,
+    ) -> Responded<v1::Topic> {
         let message = request.get_ref();
         let (topic, id) =
             self.named(&request, (&message.topic, &message.log_id), Need::ChangeTopic)?;
@@ -228,8 +222,8 @@ impl extended::logs_server::Logs for LogService {
 
     async fn delete_topic(
         &self,
-        request: Request<extended::DeleteTopicRequest>,
-    ) -> Responded<extended::DeleteTopicResponse> {
+        request: Request<v1::DeleteTopicRequest>,
+    ) -> Responded<v1::DeleteTopicResponse> {
         let message = request.get_ref();
         let (topic, id) =
             self.named(&request, (&message.topic, &message.log_id), Need::DeleteTopic)?;
@@ -238,13 +232,10 @@ impl extended::logs_server::Logs for LogService {
         let change = TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) };
         let event = Event::of_topic_change(&change);
         let deleted = target::actor(&request).record(event, self.set()?.change_topic(change)).await;
-        respond(deleted, |()| extended::DeleteTopicResponse {})
+        respond(deleted, |()| v1::DeleteTopicResponse {})
     }
 
-    async fn get_topic(
-        &self,
-        request: Request<extended::GetTopicRequest>,
-    ) -> Responded<extended::Topic> {
+    async fn get_topic(&self, request: Request<v1::GetTopicRequest>) -> Responded<v1::Topic> {
         let name = target::log_name(&self.admission, &request.get_ref().topic)?;
         target::caller(&request)
             .require(&name, Need::SeeTopic)
@@ -254,14 +245,14 @@ impl extended::logs_server::Logs for LogService {
 
     async fn list_topics(
         &self,
-        request: Request<extended::ListTopicsRequest>,
-    ) -> Responded<extended::ListTopicsResponse> {
+        request: Request<v1::ListTopicsRequest>,
+    ) -> Responded<v1::ListTopicsResponse> {
         let caller = target::caller(&request);
-        let extended::ListTopicsRequest { after, limit } = request.into_inner();
+        let v1::ListTopicsRequest { after, limit } = request.into_inner();
         let after = page_start(&after)?;
         let limit = (limit > 0).then_some(limit.into());
         let page = self.set()?.topics(after, limit, move |name| caller.may_see(name)).await;
-        respond(page, |(topics, next_after)| extended::ListTopicsResponse {
+        respond(page, |(topics, next_after)| v1::ListTopicsResponse {
             topics: topics.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
         })
@@ -269,43 +260,43 @@ impl extended::logs_server::Logs for LogService {
 
     async fn begin_restore(
         &self,
-        request: Request<extended::RestoreRequest>,
-    ) -> Responded<extended::BeginRestoreResponse> {
+        request: Request<v1::RestoreRequest>,
+    ) -> Responded<v1::BeginRestoreResponse> {
         restore::begin(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn append_to_restore(
         &self,
-        request: Request<extended::RestoreChunk>,
-    ) -> Responded<extended::RestoreResponse> {
+        request: Request<v1::RestoreChunk>,
+    ) -> Responded<v1::RestoreResponse> {
         restore::append(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn publish_restore(
         &self,
-        request: Request<extended::RestoreRequest>,
-    ) -> Responded<extended::RestoreResponse> {
+        request: Request<v1::RestoreRequest>,
+    ) -> Responded<v1::RestoreResponse> {
         restore::publish(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn replace_topics(
         &self,
-        request: Request<extended::ReplaceTopicsRequest>,
-    ) -> Responded<extended::RestoreResponse> {
+        request: Request<v1::ReplaceTopicsRequest>,
+    ) -> Responded<v1::RestoreResponse> {
         restore::replace(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn cancel_restore(
         &self,
-        request: Request<extended::CancelRestoreRequest>,
-    ) -> Responded<extended::RestoreResponse> {
+        request: Request<v1::CancelRestoreRequest>,
+    ) -> Responded<v1::RestoreResponse> {
         restore::cancel(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn check_restore(
         &self,
-        request: Request<extended::RestoreRequest>,
-    ) -> Responded<extended::CheckRestoreResponse> {
+        request: Request<v1::RestoreRequest>,
+    ) -> Responded<v1::CheckRestoreResponse> {
         restore::check(self.set()?, &self.logs.vitals.producers, &self.admission, request)
             .await
             .map(Response::new)
@@ -313,8 +304,8 @@ impl extended::logs_server::Logs for LogService {
 
     async fn set_cursors(
         &self,
-        request: Request<extended::SetCursorsRequest>,
-    ) -> Responded<extended::SetCursorsResponse> {
+        request: Request<v1::SetCursorsRequest>,
+    ) -> Responded<v1::SetCursorsResponse> {
         let caller = target::caller(&request);
         let actor = target::actor(&request);
         let messages = request.into_inner().cursors;
@@ -337,7 +328,7 @@ impl extended::logs_server::Logs for LogService {
                 Some(cursor_update::Expected::ExpectNone(true)) => Expected::Absent,
                 Some(cursor_update::Expected::ExpectNone(false)) | None => Expected::Any,
             };
-            let extended::CursorUpdate { cursor, offset, note, hold, .. } = message;
+            let v1::CursorUpdate { cursor, offset, note, hold, .. } = message;
             let is_foreign = !caller.may_in_group(&cursor, Need::UseGroup);
             updates.push((
                 name,
@@ -360,15 +351,15 @@ impl extended::logs_server::Logs for LogService {
         let released = released.map(|(log, _, update)| (log, &*update.name)).collect();
         groups::require_for_holds(self.set()?, &caller, released).await?;
 
-        respond(self.logs.set_cursors(&actor, updates).await, |cursors| {
-            extended::SetCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }
+        respond(self.logs.set_cursors(&actor, updates).await, |cursors| v1::SetCursorsResponse {
+            cursors: cursors.into_iter().map(Into::into).collect(),
         })
     }
 
     async fn delete_cursor(
         &self,
-        request: Request<extended::DeleteCursorRequest>,
-    ) -> Responded<extended::DeleteCursorResponse> {
+        request: Request<v1::DeleteCursorRequest>,
+    ) -> Responded<v1::DeleteCursorResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), CURSORS)?;
         let expected =
@@ -380,83 +371,80 @@ impl extended::logs_server::Logs for LogService {
         let deleted = self.set()?.delete_cursor(&name, id, message.cursor.clone(), expected);
         let event = Event::cursor_deleted(&name, &message.cursor);
         let deleted = target::actor(&request).record(event, deleted).await;
-        respond(deleted, |()| extended::DeleteCursorResponse {})
+        respond(deleted, |()| v1::DeleteCursorResponse {})
     }
 
     async fn list_cursors(
         &self,
-        request: Request<extended::ListCursorsRequest>,
-    ) -> Responded<extended::ListCursorsResponse> {
+        request: Request<v1::ListCursorsRequest>,
+    ) -> Responded<v1::ListCursorsResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), CURSORS)?;
         let only = Some(message.only.clone()).filter(|only| !only.is_empty());
-        respond(self.set()?.cursors(&name, id, only).await, |cursors| {
-            extended::ListCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }
+        respond(self.set()?.cursors(&name, id, only).await, |cursors| v1::ListCursorsResponse {
+            cursors: cursors.into_iter().map(Into::into).collect(),
         })
     }
 
     async fn list_groups(
         &self,
-        request: Request<extended::ListGroupsRequest>,
-    ) -> Responded<extended::ListGroupsResponse> {
+        request: Request<v1::ListGroupsRequest>,
+    ) -> Responded<v1::ListGroupsResponse> {
         groups::list(&self.logs, request).await.map(Response::new)
     }
 
-    async fn get_group(
-        &self,
-        request: Request<extended::GetGroupRequest>,
-    ) -> Responded<extended::Group> {
+    async fn get_group(&self, request: Request<v1::GetGroupRequest>) -> Responded<v1::Group> {
         groups::get(&self.logs, request).await.map(Response::new)
     }
 
     async fn reset_group(
         &self,
-        request: Request<extended::ResetGroupRequest>,
-    ) -> Responded<extended::ResetGroupResponse> {
+        request: Request<v1::ResetGroupRequest>,
+    ) -> Responded<v1::ResetGroupResponse> {
         let request = request.map(groups::in_all_partitions);
         groups::reset(&self.logs, &self.admission, request).await.map(Response::new)
     }
 
     async fn delete_group(
         &self,
-        request: Request<extended::DeleteGroupRequest>,
-    ) -> Responded<extended::DeleteGroupResponse> {
+        request: Request<v1::DeleteGroupRequest>,
+    ) -> Responded<v1::DeleteGroupResponse> {
         groups::delete(&self.logs, request).await.map(Response::new)
     }
 
     async fn reset_group_offsets(
         &self,
-        request: Request<extended::ResetGroupOffsetsRequest>,
-    ) -> Responded<extended::ResetGroupResponse> {
+        request: Request<v1::ResetGroupOffsetsRequest>,
+    ) -> Responded<v1::ResetGroupResponse> {
         groups::reset(&self.logs, &self.admission, request).await.map(Response::new)
     }
 
     async fn delete_group_offsets(
         &self,
-        request: Request<extended::DeleteGroupOffsetsRequest>,
-    ) -> Responded<extended::DeleteGroupResponse> {
+        request: Request<v1::DeleteGroupOffsetsRequest>,
+    ) -> Responded<v1::DeleteGroupResponse> {
         groups::delete_offsets(&self.logs, &self.admission, request).await.map(Response::new)
     }
 
     async fn list_transactions(
         &self,
-        request: Request<extended::ListTransactionsRequest>,
-    ) -> Responded<extended::ListTransactionsResponse> {
+        request: Request<v1::ListTransactionsRequest>,
+    ) -> Responded<v1::ListTransactionsResponse> {
         respond(transactions::list(self.set()?, request).await, |page| page)
     }
 
     async fn abort_transaction(
         &self,
-        request: Request<extended::AbortTransactionRequest>,
-    ) -> Responded<extended::AbortTransactionResponse> {
+        request: Request<v1::AbortTransactionRequest>,
+    ) -> Responded<v1::AbortTransactionResponse> {
         transactions::abort(&self.logs, request).await.map(Response::new)
     }
 
     async fn get_rollback(
         &self,
-        _: Request<extended::GetRollbackRequest>,
-    ) -> Responded<extended::GetRollbackResponse> {
-        respond(self.set()?.rollback_status().await, |rollback| extended::GetRollbackResponse {
+        _: Request<v1::GetRollbackRequest>,
+    ) -> Responded<v1::GetRollbackResponse> {
+        respond(self.set()?.rollback_status().await, |rollback| v1::GetRollbackResponse {
             version: rollback.version,
             obstacles: rollback.obstacles,
             new_formats: rollback.new_formats == Some(true),
@@ -465,16 +453,16 @@ impl extended::logs_server::Logs for LogService {
 
     async fn get_health(
         &self,
-        request: Request<extended::GetHealthRequest>,
-    ) -> Responded<extended::GetHealthResponse> {
+        request: Request<v1::GetHealthRequest>,
+    ) -> Responded<v1::GetHealthResponse> {
         let caller = target::caller(&request);
         let mut restores = self.set()?.unfinished_restores().await;
         restores.retain(|(topic, _)| caller.may_see(topic));
-        let restore = |(topic, size_bytes): (LogName, u64)| extended::UnfinishedRestore {
+        let restore = |(topic, size_bytes): (LogName, u64)| v1::UnfinishedRestore {
             topic: topic.to_string(),
             size_bytes,
         };
-        Ok(Response::new(extended::GetHealthResponse {
+        Ok(Response::new(v1::GetHealthResponse {
             restores: restores.into_iter().map(restore).collect(),
             nodes: self.set()?.backend.health_of_nodes(),
             server: self.logs.vitals.report(0),
@@ -483,38 +471,35 @@ impl extended::logs_server::Logs for LogService {
         }))
     }
 
-    async fn get_bucket(
-        &self,
-        request: Request<extended::BucketRequest>,
-    ) -> Responded<extended::BucketStatus> {
+    async fn get_bucket(&self, request: Request<v1::BucketRequest>) -> Responded<v1::BucketStatus> {
         bucket::ask(&self.logs, request, BucketAction::Status).await
     }
 
     async fn flush_bucket(
         &self,
-        request: Request<extended::BucketRequest>,
-    ) -> Responded<extended::BucketStatus> {
+        request: Request<v1::BucketRequest>,
+    ) -> Responded<v1::BucketStatus> {
         bucket::ask(&self.logs, request, BucketAction::Flush).await
     }
 
     async fn take_over_bucket(
         &self,
-        request: Request<extended::BucketRequest>,
-    ) -> Responded<extended::BucketStatus> {
+        request: Request<v1::BucketRequest>,
+    ) -> Responded<v1::BucketStatus> {
         bucket::ask(&self.logs, request, BucketAction::TakeOver).await
     }
 
     async fn preview_take_over(
         &self,
-        request: Request<extended::BucketRequest>,
-    ) -> Responded<extended::TakeOverPreview> {
+        request: Request<v1::BucketRequest>,
+    ) -> Responded<v1::TakeOverPreview> {
         bucket::preview_takeover(&self.logs, request).await
     }
 
     async fn confirm_bucket(
         &self,
-        request: Request<extended::BucketRequest>,
-    ) -> Responded<extended::BucketStatus> {
+        request: Request<v1::BucketRequest>,
+    ) -> Responded<v1::BucketStatus> {
         bucket::ask(&self.logs, request, BucketAction::Confirm).await
     }
 }
@@ -526,7 +511,7 @@ fn page_start(after: &str) -> Result<Option<LogName>, Status> {
 }
 
 fn settings_change(
-    set: Option<extended::LogSettings>,
+    set: Option<v1::LogSettings>,
     unset: &[String],
 ) -> Result<SettingsChange, Status> {
     let set = set.unwrap_or_default();

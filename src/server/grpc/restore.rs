@@ -10,7 +10,7 @@ use crate::server::admission::{Action, Admission, Caller, Need};
 use crate::service::Logs;
 use crate::service::audit::Event;
 use crate::service::vitals::Producers;
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
 pub(super) async fn begin(
     set: &Logs,
@@ -32,7 +32,7 @@ pub(super) async fn check(
     producers: &Producers,
     admission: &Admission,
     request: Request<v1::RestoreRequest>,
-) -> Result<extended::CheckRestoreResponse, Status> {
+) -> Result<v1::CheckRestoreResponse, Status> {
     let logs = permitted_logs(admission, &request)?;
     set.check_restore(logs, request.get_ref().accept_loss, producers)
         .await
@@ -65,7 +65,7 @@ pub(super) async fn publish(
 pub(super) async fn replace(
     set: &Logs,
     admission: &Admission,
-    request: Request<extended::ReplaceTopicsRequest>,
+    request: Request<v1::ReplaceTopicsRequest>,
 ) -> Result<v1::RestoreResponse, Status> {
     let caller = target::caller(&request);
     let mut swap = request.get_ref().parse().map_err(malformed)?;
@@ -80,7 +80,7 @@ pub(super) async fn replace(
 pub(super) async fn cancel(
     set: &Logs,
     admission: &Admission,
-    request: Request<extended::CancelRestoreRequest>,
+    request: Request<v1::CancelRestoreRequest>,
 ) -> Result<v1::RestoreResponse, Status> {
     let caller = target::caller(&request);
     let topics = request.get_ref().parse().map_err(malformed)?;

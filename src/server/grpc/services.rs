@@ -23,8 +23,8 @@ use crate::server::rejection_log::RejectionLog;
 use crate::server::{ServerConfig, Shutdown};
 use crate::service::LogRegistry;
 use crate::telemetry::{Metrics, Protocol};
-use crate::wire::extended::log_server::LogServer;
-use crate::wire::extended::logs_server::LogsServer;
+use crate::wire::v1::log_server::LogServer;
+use crate::wire::v1::logs_server::LogsServer;
 
 /// The length of a message without the value, key and headers of its record.
 const MESSAGE_SLACK_BYTES: u64 = 64 * 1024;

@@ -100,7 +100,7 @@ impl Router {
             let took = started.elapsed();
             let status = response.status();
             note_answer(&span, status.as_str(), status.is_server_error());
-            operation.metrics.responded(status.as_str());
+            operation.metrics.answered(status.as_str());
             operation.metrics.took(took);
             tracing::info!(
                 %method,

@@ -22,12 +22,12 @@ use crate::server::rejection_log::RejectionLog;
 use crate::service::LogRegistry;
 pub(crate) use crate::service::kafka_settings::topic_settings::TopicDefaults;
 use crate::service::vitals::RequestWait;
-use crate::telemetry::{FetchMetrics, MethodMetrics, Metrics};
+use crate::telemetry::{FetchMetrics, MethodMetrics, Metrics, Protocol};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::NONE;
 
 /// The protocol's name in metrics and messages.
-pub(in crate::server) const PROTOCOL: &str = "kafka";
+pub(in crate::server) const PROTOCOL: &str = Protocol::Kafka.as_str();
 
 /// The name of an API in metrics and messages. All APIs that aren't offered are called "unknown".
 pub(super) fn method_name(api: Option<ApiKey>) -> &'static str {
@@ -123,7 +123,7 @@ impl Broker {
         metrics: &Metrics,
     ) -> Broker {
         let apis = ApiKey::ALL.iter().copied().map(Some).chain([None]);
-        let of_api = |api| metrics.requests.of_named(PROTOCOL, method_name(api), NONE.name);
+        let of_api = |api| metrics.requests.of(Protocol::Kafka, method_name(api), NONE.name);
         Broker {
             groups: Coordinator::new(Arc::clone(&logs), groups.retention),
             group_session_timeout: groups.session_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT),

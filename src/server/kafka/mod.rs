@@ -58,7 +58,7 @@ mod security;
 mod unacknowledged;
 mod watched;
 
-pub(super) use broker::{Broker, PROTOCOL};
+pub(super) use broker::Broker;
 pub(crate) use broker::{Endpoint, GroupSettings, KafkaConfig, TopicDefaults};
 pub(super) use call::Client;
 pub(super) use connection::serve;

@@ -19,7 +19,6 @@ impl From<LogError> for ServiceError {
             LogError::BatchTooLarge { bytes, max } => ServiceError::BatchTooLarge { bytes, max },
             LogError::ReservedType { record_type } => ServiceError::ReservedType { record_type },
             LogError::EmptyBatch => ServiceError::EmptyBatch,
-            LogError::Busy { waiting_bytes } => ServiceError::Busy { waiting_bytes },
             // After the disk was full, the log rejects appends with `Failed`. Callers have to see the cause, because
             // this failure clears once there is free space, without reopening the log.
             LogError::Failed { cause } if cause.is_full_disk() => {
@@ -102,7 +101,6 @@ impl ServiceError {
             ServiceError::BatchTooLarge { bytes, max } => LogError::BatchTooLarge { bytes, max },
             ServiceError::ReservedType { record_type } => LogError::ReservedType { record_type },
             ServiceError::EmptyBatch => LogError::EmptyBatch,
-            ServiceError::Busy { waiting_bytes } => LogError::Busy { waiting_bytes },
             ServiceError::Closed => LogError::Closed,
             ServiceError::Failed(
                 ref error @ (LogError::Catalog(_)
@@ -187,8 +185,6 @@ mod tests {
                 (error.code(), error.to_string())
             );
         }
-        let busy = LogError::Busy { waiting_bytes: 7 };
-        assert_eq!(ServiceError::from(busy.clone()).code(), busy.code());
     }
 
     #[test]

@@ -24,9 +24,8 @@ use crate::service::{
     TransactionCoordinator,
 };
 use crate::text::bucket_status::BucketStatus;
-use crate::wire::extended::ServerHealth;
 use crate::wire::peers::ProducersResponse;
-use crate::wire::v1::RestoreDisk;
+use crate::wire::v1::{RestoreDisk, ServerHealth};
 
 /// A log by name and id, so that a request never reaches one that was created again.
 pub(crate) type LogRef = (LogName, LogId);

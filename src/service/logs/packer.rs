@@ -85,7 +85,6 @@ const MAX_TICKS_FOR_COUNTS: u32 = 3;
 
 /// How a server packs its logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Packing {
     /// Whether to compress the default log, and the named logs that have no setting of their own. Default false.
     pub compress: bool,

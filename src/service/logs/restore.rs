@@ -11,7 +11,7 @@ use crate::service::vitals::Producers;
 use crate::service::{Retention, ServiceError};
 use crate::text::time::{display_time, exact_duration, now_us};
 use crate::text::words::{binary_bytes, exact_bytes};
-use crate::wire::{extended, peers, v1};
+use crate::wire::{peers, v1};
 
 impl Logs {
     /// Makes the checks of [`Logs::begin_restore`] as if the topics' names were free, and tells what a client has to
@@ -21,7 +21,7 @@ impl Logs {
         logs: Vec<RestoredLog>,
         accepts_loss: bool,
         own_producers: &Producers,
-    ) -> Result<extended::CheckRestoreResponse, ServiceError> {
+    ) -> Result<v1::CheckRestoreResponse, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
         let replaced =
             logs.iter().filter(|log| log.entry.is_replacement).map(|log| &log.entry.name);
@@ -38,7 +38,7 @@ impl Logs {
 
         let limits = self.backend.limits();
         let retention = self.backend.default_retention();
-        let of_server = extended::CheckRestoreResponse {
+        let of_server = v1::CheckRestoreResponse {
             retain_age_ms: retention.max_age.map(LogSettings::age_to_ms),
             retain_bytes: retention.max_bytes,
             hold_bytes: limits.hold_bytes,
@@ -50,7 +50,7 @@ impl Logs {
             producers: listed.producers,
             producers_id: listed.id,
             disks: self.backend.restore_disks().await?,
-            ..extended::CheckRestoreResponse::default()
+            ..v1::CheckRestoreResponse::default()
         };
 
         self.with_table(move |table| {
@@ -65,7 +65,7 @@ impl Logs {
                 is_standalone
                     && catalog.logs_of_topic(topic).any(|log| reads_deleted_file(table, log))
             });
-            Ok(extended::CheckRestoreResponse {
+            Ok(v1::CheckRestoreResponse {
                 existing_topics: topics,
                 topics_with_deleted_files: with_deleted_files.map(ToString::to_string).collect(),
                 existing_bytes: existing.iter().map(|log| size_of_log(table, log)).sum(),

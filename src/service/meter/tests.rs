@@ -100,7 +100,7 @@ async fn recovery_shows_what_it_cut() {
     let mut bytes = fs::read(&store).expect("a store");
     bytes.extend_from_slice(b"\0\0\0\0\0\0\0\x40torn");
     fs::write(&store, bytes).expect("a torn tail");
-    let (_log, metrics) = start(dir.path());
+    let (_set, _, metrics) = start(dir.path());
     assert_shows(
         &metrics,
         &["proglog_recovery_cut_bytes 12", "proglog_recovery_rebuilt_indexes 1"],

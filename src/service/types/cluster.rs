@@ -66,7 +66,6 @@ pub struct ServerInfo {
 
 /// The Raft role of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ServerRole {
     /// Accepts appends and replicates them.
     Leader,
@@ -98,7 +97,6 @@ impl ServerRole {
 
 /// A membership change or leadership transfer that an operator requests. Nodes are identified by name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ClusterChange {
     /// Promotes a learner to voter.
     Add(String),

@@ -11,7 +11,6 @@ use crate::service::ServiceError;
 
 /// The outcome of a batch that is in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Receipt {
     /// Where the batch is.
     pub appended: Appended,

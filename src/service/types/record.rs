@@ -16,7 +16,7 @@ impl NewRecord {
 
     /// The record's share in the size of a batch.
     #[must_use]
-    pub fn size(&self) -> BatchSize {
+    pub(crate) fn size(&self) -> BatchSize {
         let content_bytes = self.content_bytes();
         let headers_bytes = (self.headers.len() * size_of::<Header>()) as u64;
         let memory_bytes = content_bytes + BYTES_PER_RECORD + headers_bytes;
@@ -26,7 +26,7 @@ impl NewRecord {
 
 /// The size of records that are to be appended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BatchSize {
+pub(crate) struct BatchSize {
     /// Bytes of values, keys and headers.
     pub content_bytes: u64,
     /// Bytes that the records take in memory, about.
@@ -51,7 +51,7 @@ impl Batch {
 
     /// The size of all records together.
     #[must_use]
-    pub fn size(&self) -> BatchSize {
+    pub(crate) fn size(&self) -> BatchSize {
         let mut all = BatchSize::default();
         for BatchSize { content_bytes, memory_bytes } in self.records.iter().map(NewRecord::size) {
             all.content_bytes += content_bytes;

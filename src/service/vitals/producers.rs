@@ -10,8 +10,8 @@ use std::time::Instant;
 use crate::locks::Mutex;
 use crate::log::copies::restore::MAX_PAUSE;
 use crate::log::{LogId, LogName};
-use crate::wire::extended::ConnectedProducer;
 use crate::wire::peers::ProducersResponse;
+use crate::wire::v1::ConnectedProducer;
 
 /// The most connections of a topic that are listed.
 const MAX_LISTED: usize = 10;

@@ -25,6 +25,8 @@ pub struct RaftFigures {
     pub proposals_pending_bytes: u64,
     /// Whether it can reach a quorum.
     pub is_quorum_reachable: bool,
+    /// The nodes that differ from this one or from the quorum.
+    pub n_diverged: u64,
     /// The other nodes. No two have the same name.
     pub peers: Vec<PeerFigures>,
 }
@@ -93,24 +95,10 @@ impl Collector for RaftCollector {
             stats.n_leader_changes as f64,
         )?;
 
-        encode_peers(&mut encoder, &stats.peers)
-    }
-}
-
-/// Collects the number of diverged nodes, which the released `RaftFigures` can't take.
-pub(super) struct DivergenceCollector(pub(super) Probe<Option<u64>>);
-
-impl fmt::Debug for DivergenceCollector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("DivergenceCollector")
-    }
-}
-
-impl Collector for DivergenceCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(n_nodes) = (self.0)() else { return Ok(()) };
         let help = "Nodes that have diverged: they have executed something other than this node or the quorum";
-        gauge(&mut encoder, "proglog_raft_diverged_nodes", help, n_nodes as f64)
+        gauge(&mut encoder, "proglog_raft_diverged_nodes", help, stats.n_diverged as f64)?;
+
+        encode_peers(&mut encoder, &stats.peers)
     }
 }
 

@@ -18,7 +18,7 @@ use super::log::LogMetrics;
 use super::log_set::{LogCollector, LogProbes, LogSetStats};
 use super::part::Part;
 use super::process::ProcessCollector;
-use super::raft::{DivergenceCollector, RaftCollector, RaftFigures};
+use super::raft::{RaftCollector, RaftFigures};
 use super::requests::RequestMetrics;
 use super::schema_registry::{RegistryCollector, RegistryStats};
 use crate::locks::Mutex;
@@ -30,10 +30,8 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(4);
 #[derive(Debug)]
 pub struct Metrics {
     /// Appends, reads, syncs and recovery.
-    #[doc(hidden)]
     pub log: LogMetrics,
     /// Connections and requests.
-    #[doc(hidden)]
     pub requests: RequestMetrics,
     in_memory: Arc<Part>,
     disk: Arc<Part>,
@@ -96,7 +94,6 @@ impl Metrics {
     }
 
     /// Exports a log's statistics while there are any. Call each `watch_` method once for a server.
-    #[doc(hidden)]
     pub fn watch_log(&self, stats: impl Fn() -> Option<LogFigures> + Send + Sync + 'static) {
         self.probes.lock().default = Some(Box::new(stats));
     }
@@ -110,7 +107,6 @@ impl Metrics {
     }
 
     /// Exports a file system's statistics while there are any.
-    #[doc(hidden)]
     pub fn watch_disk(&self, stats: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
         self.disk.collect(DiskCollector(Box::new(stats)));
     }
@@ -121,21 +117,11 @@ impl Metrics {
     }
 
     /// Exports a node's Raft status while it belongs to a cluster.
-    #[doc(hidden)]
     pub fn watch_raft(&self, stats: impl Fn() -> Option<RaftFigures> + Send + Sync + 'static) {
         self.collect(RaftCollector(Box::new(stats)));
     }
 
-    /// Exports how many nodes have diverged, while this one belongs to a cluster.
-    pub(crate) fn watch_divergence(
-        &self,
-        n_nodes: impl Fn() -> Option<u64> + Send + Sync + 'static,
-    ) {
-        self.collect(DivergenceCollector(Box::new(n_nodes)));
-    }
-
     /// Exports the numbers of unauthorized and unauthenticated requests.
-    #[doc(hidden)]
     pub fn watch_denials(
         &self,
         denied: impl Fn() -> u64 + Send + Sync + 'static,
@@ -146,7 +132,6 @@ impl Metrics {
     }
 
     /// Exports the expiry of the server's current certificate.
-    #[doc(hidden)]
     pub fn watch_certificate(
         &self,
         expires: impl Fn() -> Option<SystemTime> + Send + Sync + 'static,
@@ -159,7 +144,6 @@ impl Metrics {
     }
 
     /// Exports the expiry of the node's current peer certificate.
-    #[doc(hidden)]
     pub fn watch_peer_certificate(
         &self,
         expires: impl Fn() -> Option<SystemTime> + Send + Sync + 'static,

@@ -21,6 +21,8 @@ pub enum Protocol {
     Http,
     /// gRPC.
     Grpc,
+    /// Kafka's protocol.
+    Kafka,
 }
 
 impl Protocol {
@@ -30,6 +32,7 @@ impl Protocol {
         match self {
             Protocol::Http => "http",
             Protocol::Grpc => "grpc",
+            Protocol::Kafka => "kafka",
         }
     }
 }
@@ -165,42 +168,14 @@ impl RequestMetrics {
         metrics
     }
 
-    /// The metrics of connections, by the name of their protocol: [`Protocol`] was released without Kafka's.
-    pub(crate) fn connections_of(&self, protocol: &'static str) -> ConnectionMetrics {
-        let labels = ProtocolLabels { protocol };
+    /// The metrics of connections, by their protocol.
+    pub(crate) fn connections_of(&self, protocol: Protocol) -> ConnectionMetrics {
+        let labels = ProtocolLabels { protocol: protocol.as_str() };
         ConnectionMetrics {
             open: self.connections.get_or_create_owned(&labels),
             delayed: self.connections_delayed.get_or_create_owned(&labels),
             rejected: self.connections_rejected.get_or_create_owned(&labels),
         }
-    }
-
-    /// Counts a connection as open until the result is dropped.
-    #[must_use]
-    pub fn connected(&self, protocol: Protocol) -> Connection {
-        self.connections_of(protocol.as_str()).connected()
-    }
-
-    /// Counts a connection that has to wait until others end.
-    pub fn connection_delayed(&self, protocol: Protocol) {
-        self.connections_of(protocol.as_str()).delayed.inc();
-    }
-
-    /// Counts a connection that is closed without being served.
-    pub fn connection_refused(&self, protocol: Protocol) {
-        self.connections_of(protocol.as_str()).rejected.inc();
-    }
-
-    /// Counts a request and its outcome. The number of different values for `method` has to be bounded.
-    pub fn answered(
-        &self,
-        protocol: Protocol,
-        method: impl Into<Cow<'static, str>>,
-        code: impl Into<Cow<'static, str>>,
-    ) {
-        let labels =
-            RequestLabels { protocol: protocol.as_str(), method: method.into(), code: code.into() };
-        self.requests.get_or_create_owned(&labels).inc();
     }
 
     /// Creates the counters of one method, which are faster than looking up its labels for each request. `usual` is the
@@ -212,27 +187,8 @@ impl RequestMetrics {
         method: &'static str,
         usual: &'static str,
     ) -> MethodMetrics {
-        self.of_named(protocol.as_str(), method, usual)
-    }
-
-    /// Like [`RequestMetrics::of`], for a verb and a route of HTTP.
-    pub(crate) fn of_route(
-        &self,
-        (verb, route): (&'static str, &'static str),
-        usual: &'static str,
-    ) -> MethodMetrics {
-        MethodMetrics { verb, ..self.of(Protocol::Http, route, usual) }
-    }
-
-    /// Like [`RequestMetrics::of`], by the name of the protocol.
-    pub(crate) fn of_named(
-        &self,
-        protocol: &'static str,
-        method: &'static str,
-        usual: &'static str,
-    ) -> MethodMetrics {
         MethodMetrics {
-            protocol,
+            protocol: protocol.as_str(),
             verb: "",
             method,
             usual,
@@ -243,15 +199,13 @@ impl RequestMetrics {
         }
     }
 
-    /// Records the time until a response began.
-    pub fn took(
+    /// Like [`RequestMetrics::of`], for a verb and a route of HTTP.
+    pub(crate) fn of_route(
         &self,
-        protocol: Protocol,
-        method: impl Into<Cow<'static, str>>,
-        duration: Duration,
-    ) {
-        let labels = MethodLabels { protocol: protocol.as_str(), method: method.into() };
-        self.durations.get_or_create_owned(&labels).observe(duration.as_secs_f64());
+        (verb, route): (&'static str, &'static str),
+        usual: &'static str,
+    ) -> MethodMetrics {
+        MethodMetrics { verb, ..self.of(Protocol::Http, route, usual) }
     }
 }
 
@@ -279,8 +233,12 @@ impl MethodMetrics {
     }
 
     /// Counts a request and its outcome.
-    pub fn answered(&self, code: &'static str) {
-        self.responded(code);
+    pub fn answered(&self, code: &str) {
+        if code == self.usual {
+            self.usual_responses.get_or_init(|| self.counter(code)).inc();
+        } else {
+            self.counter(code).inc();
+        }
     }
 
     /// The value of the label `method`.
@@ -289,14 +247,6 @@ impl MethodMetrics {
             self.method.into()
         } else {
             format!("{} {}", self.verb, self.method).into()
-        }
-    }
-
-    pub(crate) fn responded(&self, code: &str) {
-        if code == self.usual {
-            self.usual_responses.get_or_init(|| self.counter(code)).inc();
-        } else {
-            self.counter(code).inc();
         }
     }
 

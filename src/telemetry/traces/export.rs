@@ -5,10 +5,9 @@ use std::io;
 use std::time::Duration;
 
 use opentelemetry::trace::TracerProvider;
-use opentelemetry_otlp::{ExporterBuildError, RetryPolicy, SpanExporter, WithTonicConfig};
+use opentelemetry_otlp::{RetryPolicy, SpanExporter};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::SdkTracerProvider;
-use thiserror::Error;
 use tokio::runtime::{Builder, Runtime};
 use tracing::level_filters::LevelFilter;
 use tracing::{Metadata, Subscriber};
@@ -27,18 +26,6 @@ pub(crate) fn retry_policy() -> RetryPolicy {
     RetryPolicy::recommended().with_max_retries(usize::MAX)
 }
 
-/// Why spans can't be exported.
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum TracesError {
-    /// The system can't start a thread.
-    #[error("can't start a thread that sends traces: {0}")]
-    Runtime(#[from] io::Error),
-    /// A variable has an invalid value.
-    #[error("can't send traces: {0}; see the variables OTEL_EXPORTER_OTLP_*")]
-    Exporter(#[from] ExporterBuildError),
-}
-
 /// An exporter of spans, with threads of its own.
 pub struct Traces {
     provider: SdkTracerProvider,
@@ -46,17 +33,6 @@ pub struct Traces {
 }
 
 impl Traces {
-    /// Starts to export spans over gRPC. The variables `OTEL_EXPORTER_OTLP_*` name the collector, which doesn't have
-    /// to be there yet.
-    ///
-    /// # Errors
-    /// A variable has an invalid value, or the system can't start a thread.
-    pub fn start(resource: TracesResource<'_>) -> Result<Traces, TracesError> {
-        Traces::start_with(resource, || {
-            Ok(SpanExporter::builder().with_tonic().with_retry_policy(retry_policy()).build()?)
-        })
-    }
-
     /// Starts to export spans with the exporter that a closure creates. The closure is called within the runtime on
     /// which the exporter's connections run.
     ///

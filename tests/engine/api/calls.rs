@@ -7,6 +7,7 @@ use proglog::log::{
     Append, Durability, Header, Log, LogConfig, LogError, LogReader, NewRecord, Offset, SyncPolicy,
     Verdict,
 };
+use proglog::testing::private_methods::*;
 
 use crate::support::{
     LogDir, append, bases, damage, read_all, records, small_segments, snapshot, value_at, values,

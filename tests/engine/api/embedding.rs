@@ -10,6 +10,7 @@ use proglog::log::{
     Append, CatalogReader, CursorUpdate, Expected, Header, Log, LogError, LogName, LogReader,
     NewRecord, Offset, Record,
 };
+use proglog::testing::private_methods::*;
 
 use crate::support::{LogDir, build, damage, small_segments};
 use crate::waiting::PATIENCE;
@@ -86,7 +87,7 @@ fn records_come_back_with_their_keys_and_headers() {
     assert_eq!(log.append_value(String::from("one")).expect("an append"), Offset::from(0));
     assert_eq!(Ok(append_order(&log).expect("an append")), "1".parse());
     assert_eq!(count_bytes(&log).expect("records"), 13);
-    let paid = log.committed().records(2).expect("in range").next().expect("one").expect("intact");
+    let paid = log.records(2).expect("in range").next().expect("one").expect("intact");
     assert_eq!(paid.key.as_deref(), Some(&b"order-7"[..]));
     assert_eq!(paid.headers, [Header { name: "source".into(), value: b"shop".into() }]);
 }

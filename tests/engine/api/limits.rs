@@ -43,7 +43,6 @@ fn an_empty_batch_has_no_offset() {
     let dir = LogDir::new();
     let log = Log::open(&dir.path(), small_segments()).expect("a new log");
     assert!(matches!(append(&log, &[]), Err(LogError::EmptyBatch)));
-    assert!(matches!(log.try_append(&Append::default()), Err(LogError::EmptyBatch)));
     assert_eq!(log.next_offset(), Offset(0));
 }
 

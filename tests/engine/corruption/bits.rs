@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::thread;
 
 use proglog::log::{Log, LogError, LogReader, Offset, Record, SyncPolicy, Verdict};
+use proglog::testing::private_methods::*;
 
 use super::overwrite;
 use crate::support::{

@@ -10,9 +10,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use proglog::log::{
+use proglog::testing::log::{
     Append, Log, LogError, LogReader, NewRecord, Offset, Record, Verdict, verify_on,
 };
+use proglog::testing::private_methods::*;
 
 use super::damages::{Damage, cuts, flips, zeros};
 use super::original::{DIR, Original, config};

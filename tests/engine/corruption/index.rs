@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use proglog::log::{Log, LogReader, Offset, Verdict};
+use proglog::testing::private_methods::*;
 
 use crate::support::{
     LogDir, assert_built, bases, build, build_and_kill, read_all, records, small_segments,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use proglog::log::{
     Append, Header, Log, LogConfig, LogReader, NewRecord, Offset, Record, SyncPolicy,
 };
+use proglog::testing::private_methods::*;
 
 use crate::memory::{Files, Memory};
 use crate::support::{Frame, records, walk};

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use proglog::log::{FindingKind, Log, LogConfig, LogError, LogReader, Offset, SyncPolicy, Verdict};
+use proglog::testing::private_methods::*;
 use rustix::time::{ClockId, clock_gettime};
 
 use super::overwrite;

@@ -4,6 +4,7 @@ use std::fs;
 use std::ops::Range;
 
 use proglog::log::{Log, LogConfig, LogError, LogReader, Offset, SyncPolicy};
+use proglog::testing::private_methods::*;
 
 use super::overwrite;
 use crate::support::{

@@ -4,8 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use proglog::log::fs::FileSystem;
 use proglog::log::{Durability, Log, LogConfig, LogError, Offset, SyncPolicy, Verdict};
+use proglog::testing::log::fs::FileSystem;
+use proglog::testing::private_methods::*;
 
 use crate::after_power_cut::Survivors;
 use crate::disk::{Call, Disk, Fault};

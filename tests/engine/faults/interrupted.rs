@@ -5,6 +5,7 @@ use std::fs;
 use std::sync::Arc;
 
 use proglog::log::{Log, LogConfig, LogError, LogReader, Offset, SyncPolicy, Verdict};
+use proglog::testing::private_methods::*;
 
 use crate::disk::{Call, Disk, Fault};
 use crate::faults::every_call::{assert_goes_on, at_each_call};

@@ -4,11 +4,12 @@ use std::fs;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-use proglog::log::fs::FileSystem;
 use proglog::log::{
     Append, CommitPolicy, Log, LogConfig, LogError, LogReader, NewRecord, Offset, SyncPolicy,
     Verdict,
 };
+use proglog::testing::log::fs::FileSystem;
+use proglog::testing::private_methods::*;
 
 use crate::after_power_cut::Survivors;
 use crate::disk::{Call, Disk, Fault};

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use proglog::log::{
     CatalogReader, CursorUpdate, Expected, Log, LogError, LogName, LogSet, LogSettings, Offset,
 };
-use proglog::service::{Batch, LocalLogSet, LocalLogSetConfig, NewRecord, ServiceError};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{Batch, LocalLogSet, LocalLogSetConfig, NewRecord, ServiceError};
 
 use crate::after_power_cut::DiskContent;
 use crate::disk::{Call, Disk, Fault};

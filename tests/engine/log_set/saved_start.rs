@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use proglog::log::{Log, Offset};
-use proglog::service::{Batch, LocalLogSet, LocalLogSetConfig, NewRecord};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{Batch, LocalLogSet, LocalLogSetConfig, NewRecord};
 
 use crate::disk::{Call, Disk};
 use crate::power_cuts::for_each_outcome;

@@ -1,7 +1,9 @@
 //! Short forms of a node's calls, for tests that give it single entries.
 
-use proglog::log::member::{Boundary, Control, Entry, EntryId, MemberLog, Payload, StoredPayload};
 use proglog::log::{LogConfig, LogError, Offset, Record};
+use proglog::testing::log::member::{
+    Boundary, Control, Entry, EntryId, MemberLog, Payload, StoredPayload,
+};
 
 use crate::stored_record::StoredRecord;
 use crate::support::{LogDir, records};

@@ -6,10 +6,10 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use proglog::log::member::{
+use proglog::log::{Header, LogConfig, LogError, NewRecord, Offset, Record};
+use proglog::testing::log::member::{
     Boundary, Control, Entry, EntryId, MemberLog, Payload, Stored, StoredEntry, StoredPayload,
 };
-use proglog::log::{Header, LogConfig, LogError, NewRecord, Offset, Record};
 
 use super::memory_disk::MemoryDisk;
 use super::random::Random;

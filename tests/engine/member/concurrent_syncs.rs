@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use proglog::log::member::{Boundary, EntryId, MemberLog};
+use proglog::testing::log::member::{Boundary, EntryId, MemberLog};
 
 use super::calls::{batch, id, receive, store_blank};
 use super::memory_disk::{End, MemoryDisk};

@@ -4,9 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use proglog::log::fs::{FileSystem, OsFileSystem};
-use proglog::log::member::{Boundary, Entry, MemberLog, Payload, Vote};
-use proglog::log::{LogConfig, LogError, NewRecord, Offset, verify_on};
+use proglog::testing::log::fs::{FileSystem, OsFileSystem};
+use proglog::testing::log::member::{Boundary, Entry, MemberLog, Payload, Vote};
+use proglog::testing::log::{LogConfig, LogError, NewRecord, Offset, verify_on};
 
 use super::calls::{id, new_member};
 use super::cluster::{CLUSTER, Cluster};

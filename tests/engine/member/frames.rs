@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
-use proglog::log::member::{Entry, EntryId, MemberLog, Payload};
-use proglog::log::{Header, Log, LogConfig, LogError, LogReader, NewRecord, Offset, TYPE_LOST};
+use proglog::testing::log::member::{Entry, EntryId, MemberLog, Payload};
+use proglog::testing::log::{
+    Header, Log, LogConfig, LogError, LogReader, NewRecord, Offset, TYPE_LOST,
+};
 
 use super::calls::{batch, frames_of, id, new_member, receive, seen, store_blank};
 use crate::stored_record::{StoredRecord, parse, to_frames};

@@ -4,11 +4,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use proglog::log::fs::{FileSystem, OsFileSystem};
-use proglog::log::member::{
+use proglog::log::{LogError, LogReader, Offset, Record};
+use proglog::testing::log::fs::{FileSystem, OsFileSystem};
+use proglog::testing::log::member::{
     Boundary, Control, Entry, Identity, MemberLog, Payload, StoredPayload, Vote,
 };
-use proglog::log::{LogError, LogReader, Offset, Record};
 
 use super::calls::{batch, id, receive, seen};
 use crate::disk::{Disk, Fault};

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
-use proglog::log::member::{Boundary, Control, Entry, EntryId, MemberLog, Payload, Stored, Vote};
 use proglog::log::{LogConfig, LogReader, NewRecord, Offset, Verdict};
+use proglog::testing::log::member::{
+    Boundary, Control, Entry, EntryId, MemberLog, Payload, Stored, Vote,
+};
 
 use crate::format::{assert_same_files, batches, files, golden};
 use crate::support::{LogDir, verify};
@@ -62,6 +64,6 @@ fn assert_is_read(golden: &Path) {
     let member = MemberLog::open(&dir.path(), LogConfig::default()).expect("the member");
     assert_eq!(member.refusal().map(|refusal| refusal.to_string()), None);
     assert_eq!(member.last(), Some(EntryId { index: 7, term: 1 }));
-    assert_eq!(member.records().lowest_offset(), Offset(1), "the log start offset is committed");
+    assert_eq!(member.records().first_readable(), Offset(1), "the log start offset is committed");
     assert_eq!(member.entries(2..100, u64::MAX).expect("entries").len(), 6);
 }

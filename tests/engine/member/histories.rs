@@ -9,8 +9,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::thread;
 
-use proglog::log::member::{Boundary, Control, MemberLog, Vote};
-use proglog::log::{LogConfig, LogError, Offset, Verdict, verify_on};
+use proglog::testing::log::member::{Boundary, Control, MemberLog, Vote};
+use proglog::testing::log::{LogConfig, LogError, Offset, Verdict, verify_on};
 
 use super::cluster::{CLUSTER, Cluster, Request};
 use super::memory_disk::{End, MemoryDisk};

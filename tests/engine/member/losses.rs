@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use proglog::log::member::{Boundary, MemberLog, Vote};
 use proglog::log::{Offset, Verdict};
+use proglog::testing::log::member::{Boundary, MemberLog, Vote};
 
 use super::calls::{batch, id, new_member, receive, store_blank};
 use crate::disk::{Disk, Fault};
@@ -229,7 +229,7 @@ fn after_a_power_cut_more_may_be_committed_than_the_log_holds() {
         assert_eq!(verify(&after.path()).verdict(), Verdict::Sound);
         let log = open(&after);
         assert!(log.refusal().is_none(), "{:?}", log.refusal());
-        assert_eq!((log.committed(), log.records().next_offset()), (Some(id(0, 3)), Offset(2)));
+        assert_eq!((log.committed(), log.records().stable_offset()), (Some(id(0, 3)), Offset(2)));
     }
 }
 

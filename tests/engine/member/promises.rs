@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::rc::Rc;
 
 use proglog::log::LogError;
-use proglog::log::member::{
+use proglog::testing::log::member::{
     Boundary, EntryId, MemberLog, Stored, StoredEntry, StoredPayload, Vote,
 };
 
@@ -176,11 +176,11 @@ impl Promises {
     fn check_users(&self, log: &MemberLog, cluster: &Cluster) {
         let committed = log.committed();
         assert!(committed.is_none_or(|id| id.index < cluster.n_committed as u64), "{committed:?}");
-        let next = log.records().next_offset();
+        let next = log.records().stable_offset();
         let end = committed.map(|id| cluster.entry(id).expect("a known entry").next_offset);
         assert_eq!(next, end.unwrap_or(cluster.first_offset), "what users see, {committed:?}");
         let floor = cluster.boundary_after(committed.map_or(0, |id| id.index as usize + 1)).floor;
-        let lowest = log.records().lowest_offset();
+        let lowest = log.records().first_readable();
         let at_most = log.boundary().next_offset.max(floor);
         assert!(
             (floor..=at_most).contains(&lowest),

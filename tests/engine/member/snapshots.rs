@@ -1,7 +1,7 @@
 //! Where a node's log begins: a snapshot that the leader sends, and one that the node moves itself.
 
-use proglog::log::member::{Boundary, MemberLog};
 use proglog::log::{LogConfig, Offset};
+use proglog::testing::log::member::{Boundary, MemberLog};
 
 use super::calls::{batch, id, new_member, receive, seen, store_blank};
 use crate::stored_record::to_frames;
@@ -31,7 +31,7 @@ fn records_that_the_cluster_never_had_do_not_become_entries_after_a_snapshot() {
         assert_eq!(log.boundary(), boundary);
         assert_eq!(log.last(), boundary.last, "there are entries after the snapshot");
         assert_eq!(log.entries(5..u64::MAX, u64::MAX).expect("no entries"), []);
-        assert_eq!((log.records().next_offset(), seen(log)), (Offset(0), vec![]));
+        assert_eq!((log.records().stable_offset(), seen(log)), (Offset(0), vec![]));
     };
     assert_empty(&log);
     drop(log);

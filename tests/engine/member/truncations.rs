@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
-use proglog::log::member::{Boundary, Entry, EntryId, MemberLog, Payload};
 use proglog::log::{LogConfig, NewRecord};
+use proglog::testing::log::member::{Boundary, Entry, EntryId, MemberLog, Payload};
 
 use super::calls::{batch, id, receive, store_blank};
 use super::memory_disk::{End, MemoryDisk};

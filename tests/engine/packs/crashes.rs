@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use proglog::log::{Log, Offset, Record};
+use proglog::testing::private_methods::*;
 
 use super::{RETAIN_US, all, assert_follows, compaction, config, fill, put};
 use crate::disk::{Disk, Fault};

@@ -3,10 +3,11 @@
 use std::fs;
 use std::ops::ControlFlow;
 
-use proglog::log::{
+use proglog::testing::log::{
     Consent, DumpedBlock, Log, LogConfig, LogError, LogReader, Offset, Record, Verdict,
     dump_blocks, repair,
 };
+use proglog::testing::private_methods::*;
 
 use super::{RETAIN_US, all, assert_follows, compaction, config, fill, pack_fully, put};
 use crate::support::{LogDir, bases, intact_records, records, verify};

@@ -7,9 +7,10 @@ use std::os::unix::fs::symlink;
 use std::sync::Arc;
 use std::thread;
 
-use proglog::log::{
+use proglog::testing::log::{
     EntryState, Log, LogConfig, LogError, LogReader, Offset, dump_blocks, dump_index,
 };
+use proglog::testing::private_methods::*;
 
 use super::{assert_follows, compaction, config, fill, pack_fully, put};
 use crate::disk::{Call, Disk};

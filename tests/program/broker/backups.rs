@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use proglog::wire::v1::logs_client::LogsClient;
-use proglog::wire::v1::{CatalogPart, GetCatalogRequest, ReadFramesRequest};
+use proglog::testing::wire::v1::logs_client::LogsClient;
+use proglog::testing::wire::v1::{CatalogPart, GetCatalogRequest, ReadFramesRequest};
 use rustix::process::Signal;
 
 use crate::broker::restarts::start_cluster;

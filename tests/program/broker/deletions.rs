@@ -5,6 +5,7 @@ use std::path::Path;
 use std::{fs, thread};
 
 use proglog::log::{Append, Log, LogConfig, LogError, LogReader, NewRecord, Offset};
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use serde_json::Value;
 

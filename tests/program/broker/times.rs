@@ -7,7 +7,7 @@ use bytes::Buf;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{FetchRequest, ProduceRequest};
-use proglog::wire::v1::{self, log_client::LogClient};
+use proglog::testing::wire::v1::{self, log_client::LogClient};
 use rustix::process::Signal;
 use serde_json::Value;
 

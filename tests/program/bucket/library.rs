@@ -1,6 +1,7 @@
 //! The library on the directory of a server that has evicted records.
 
 use proglog::log::{CatalogReader, Log, LogConfig, LogError, LogName, LogReader, Offset};
+use proglog::testing::private_methods::*;
 
 use super::support::{LOCAL, Server, TOPIC, just_before_ms};
 

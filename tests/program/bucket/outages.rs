@@ -7,8 +7,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use proglog::service::Offset;
-use proglog::wire::v1::ConsumeRequest;
-use proglog::wire::v1::log_client::LogClient;
+use proglog::testing::wire::v1::ConsumeRequest;
+use proglog::testing::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 use tonic::Code;
 

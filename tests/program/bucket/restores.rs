@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use proglog::log::CatalogReader;
+use proglog::testing::private_methods::*;
 
 use super::support::{
     ALL, EVICTED, Server, assert_fails, command_in, documents, exit, lines, printed,

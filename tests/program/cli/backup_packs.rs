@@ -9,6 +9,7 @@ use proglog::log::{
     Append, CatalogReader, Header, Log, LogConfig, LogName, LogSet, NewRecord, PackOptions,
     PackStatus, SyncPolicy,
 };
+use proglog::testing::private_methods::*;
 
 use rustix::process::Signal;
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use proglog::log::CatalogReader;
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use serde_json::Value;
 

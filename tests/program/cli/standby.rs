@@ -7,6 +7,7 @@ use std::process::{Child, ChildStderr, Stdio};
 use std::time::Duration;
 
 use proglog::log::{Append, CatalogReader, Log, LogName};
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 

@@ -7,6 +7,7 @@ use std::sync::mpsc::{Receiver, channel};
 use proglog::client::{Client, ClientConfig, RecordsOptions};
 use proglog::log::LogName;
 use proglog::service::{Batch, NewRecord, Offset};
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use proglog::client::{Client, ClientConfig, ClientError, RetryConfig};
 use proglog::log::LogConfig;
 use proglog::service::{Durability, Offset};
+use proglog::testing::private_methods::*;
 use tonic::Code;
 
 use crate::client::fake_service::{Fake, Fate, rejection};

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::client::{Client, ClientConfig};
-use proglog::security::tls::{ClientTls, ClientTlsOptions, ServerTls, TlsFiles};
-use proglog::server::Protection;
+use proglog::testing::private_methods::*;
+use proglog::testing::security::tls::{ClientTls, ClientTlsOptions, ServerTls, TlsFiles};
+use proglog::testing::server::Protection;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use proglog::client::{Client, ClientError};
-use proglog::log::{CursorUpdate, Expected, LogName, LogSettings, ResetOptions, ResetTo};
 use proglog::service::Offset;
+use proglog::testing::log::{CursorUpdate, Expected, LogName, LogSettings, ResetOptions, ResetTo};
+use proglog::testing::private_methods::*;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use futures_util::{Stream, StreamExt, stream};
-use proglog::log::{LogId, LogName};
-use proglog::wire::v1::log_server::{Log, LogServer};
-use proglog::wire::{extended, v1};
+use proglog::testing::log::{LogId, LogName};
+use proglog::testing::wire::v1;
+use proglog::testing::wire::v1::log_server::{Log, LogServer};
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tonic::body::Body;
@@ -51,7 +51,7 @@ pub(crate) struct Fake {
     /// Counts the appends that have met a fate.
     pub(crate) n_appends: Arc<Mutex<u64>>,
     /// The producer and the sequence of each stored batch.
-    pub(crate) stored: Arc<Mutex<Vec<Option<extended::Producer>>>>,
+    pub(crate) stored: Arc<Mutex<Vec<Option<v1::Producer>>>>,
     /// Notified after an append with [`Fate::DoneSilently`] or [`Fate::DoneLate`].
     pub(crate) unheard: Arc<Notify>,
     /// Sends the response to an append with [`Fate::DoneLate`], once notified.
@@ -93,8 +93,7 @@ impl Fake {
     ) -> Result<http::Response<Body>, Infallible> {
         Ok(match request.uri().path() {
             "/log.v1.Logs/ListLogs" => {
-                let list =
-                    service_fn(move |_: Request<extended::ListLogsRequest>| self.clone().list());
+                let list = service_fn(move |_: Request<v1::ListLogsRequest>| self.clone().list());
                 Grpc::new(ProstCodec::default()).unary(list, request).await
             }
             "/log.v1.Logs/ProduceBatch" => {
@@ -105,18 +104,18 @@ impl Fake {
         })
     }
 
-    async fn list(self) -> Result<Response<extended::ListLogsResponse>, Status> {
-        let log = extended::LogSummary {
+    async fn list(self) -> Result<Response<v1::ListLogsResponse>, Status> {
+        let log = v1::LogSummary {
             name: LogName::default().to_string(),
             log_id: LogId::default().to_string(),
             ..Default::default()
         };
-        Ok(Response::new(extended::ListLogsResponse { logs: vec![log], ..Default::default() }))
+        Ok(Response::new(v1::ListLogsResponse { logs: vec![log], ..Default::default() }))
     }
 
     async fn meet_fate(
         self,
-        request: Request<extended::ProduceBatchRequest>,
+        request: Request<v1::ProduceBatchRequest>,
     ) -> Result<Response<v1::ProduceBatchResponse>, Status> {
         if self.stored.lock().expect("no panic").contains(&request.get_ref().producer) {
             return Err(rejection(tonic::Code::FailedPrecondition, "PRODUCER_UNKNOWN", &[]));
@@ -155,10 +154,7 @@ impl Fake {
         *self.n_appends.lock().expect("no panic")
     }
 
-    fn append(
-        &self,
-        request: extended::ProduceBatchRequest,
-    ) -> Result<v1::ProduceBatchResponse, Status> {
+    fn append(&self, request: v1::ProduceBatchRequest) -> Result<v1::ProduceBatchResponse, Status> {
         let mut records = self.records.lock().expect("no panic");
         let next = records.len() as u64;
         if let Some(expected) = request.expected_offset.filter(|expected| *expected != next) {
@@ -175,7 +171,12 @@ impl Fake {
         }
         let durability = v1::Durability::Fsync.into();
         let last_offset = records.len() as u64 - 1;
-        Ok(v1::ProduceBatchResponse { first_offset: next, last_offset, durability })
+        Ok(v1::ProduceBatchResponse {
+            first_offset: next,
+            last_offset,
+            durability,
+            ..Default::default()
+        })
     }
 }
 
@@ -215,7 +216,8 @@ impl Log for Fake {
         let records = self.records.lock().expect("no panic").clone();
         let end = request.end_offset.unwrap_or(u64::MAX).min(records.len() as u64);
         let records = records[request.offset as usize..end as usize].to_vec();
-        let message = v1::ConsumeBatchResponse { records, missing: Vec::new() };
+        let message =
+            v1::ConsumeBatchResponse { records, missing: Vec::new(), ..Default::default() };
         let messages = stream::iter((!message.records.is_empty()).then_some(Ok(message)));
         if !request.follow {
             return Ok(Response::new(Box::pin(messages)));

@@ -7,7 +7,8 @@ use futures_util::future::try_join_all;
 use proglog::client::Client;
 use proglog::log::{LogName, LogSettings};
 use proglog::service::Offset;
-use proglog::wire::v1::{self, logs_client::LogsClient};
+use proglog::testing::private_methods::*;
+use proglog::testing::wire::v1::{self, logs_client::LogsClient};
 
 use crate::client::server::{batch, patient};
 use crate::serving::Serving;

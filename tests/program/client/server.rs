@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use proglog::client::{Client, ClientConfig, RetryConfig};
 use proglog::log::LogConfig;
-use proglog::server::ServerConfig;
 use proglog::service::{Batch, NewRecord};
+use proglog::testing::server::ServerConfig;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 

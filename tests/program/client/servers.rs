@@ -5,10 +5,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use proglog::client::{Client, ClientConfig, RecordsOptions, RetryConfig, Token};
-use proglog::security::tls::{ClientTls, ClientTlsOptions, ServerTls, TlsFiles};
-use proglog::server::Protection;
 use proglog::service::Offset;
-use proglog::wire::v1;
+use proglog::testing::private_methods::*;
+use proglog::testing::security::tls::{ClientTls, ClientTlsOptions, ServerTls, TlsFiles};
+use proglog::testing::server::Protection;
+use proglog::testing::wire::v1;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use tonic::Code;

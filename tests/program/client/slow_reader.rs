@@ -12,7 +12,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use proglog::client::{Client, ClientConfig, RecordsOptions};
 use proglog::service::Offset;
-use proglog::wire::v1;
+use proglog::testing::wire::v1;
 use prost::Message;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
@@ -22,7 +22,8 @@ const N_MESSAGES: u64 = 35_000;
 
 fn message(offset: u64) -> Result<Frame<Bytes>, Infallible> {
     let records = vec![v1::Record { offset, ..v1::Record::default() }];
-    let message = v1::ConsumeBatchResponse { records, missing: Vec::new() }.encode_to_vec();
+    let message = v1::ConsumeBatchResponse { records, missing: Vec::new(), ..Default::default() }
+        .encode_to_vec();
     Ok(Frame::data([&[0, 0, 0, 0, message.len() as u8], &message[..]].concat().into()))
 }
 

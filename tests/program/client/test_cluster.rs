@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use proglog::cluster::{Node, NodeConfig, Peer, Seeds};
-use proglog::server::{self, Protection, ServerConfig};
-use proglog::service::LogRegistry;
+use proglog::testing::cluster::{Node, NodeConfig, Peer, Seeds};
+use proglog::testing::server::{self, Protection, ServerConfig};
+use proglog::testing::service::LogRegistry;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use proglog::cluster::StoppedServer;
 use proglog::log::Offset;
 use proglog::service::Batch;
+use proglog::testing::cluster::StoppedServer;
 
 use crate::nodes::{Nodes, batch};
 use crate::waiting::until;

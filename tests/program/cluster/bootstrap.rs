@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use proglog::cluster::{Node, NodeConfig, Peer, Seeds};
 use proglog::log::{LogConfig, LogError};
-use proglog::service::ServiceError;
+use proglog::testing::cluster::{Node, NodeConfig, Peer, Seeds};
+use proglog::testing::service::ServiceError;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 

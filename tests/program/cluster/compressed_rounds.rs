@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use proglog::cluster::StoppedServer;
 use proglog::log::{Offset, Verdict, verify};
+use proglog::testing::cluster::StoppedServer;
 
 use crate::nodes::Nodes;
 use crate::waiting::until;

@@ -5,10 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use proglog::cluster::{Node, Seeds};
-use proglog::log::member::{Boundary, Entry, EntryId, MemberLog, Payload, Vote};
 use proglog::log::{LogConfig, NewRecord, Verdict, verify};
-use proglog::service::ClusterChange;
+use proglog::testing::cluster::{Node, Seeds};
+use proglog::testing::log::member::{Boundary, Entry, EntryId, MemberLog, Payload, Vote};
+use proglog::testing::service::ClusterChange;
 
 use crate::nodes::{Nodes, config, listen};
 use crate::waiting::{PATIENCE, until};

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use proglog::cluster::{NodeConfig, Timing};
 use proglog::log::{LogError, Offset};
-use proglog::service::{
+use proglog::testing::cluster::{NodeConfig, Timing};
+use proglog::testing::service::{
     ClusterChange, DiskUse, DiskWatch, Retention, ServerInfo, ServiceError, Watermarks,
 };
 use tokio::io::AsyncReadExt;

@@ -4,8 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
-use proglog::cluster::{NodeConfig, Timing};
-use proglog::service::ClusterChange;
+use proglog::testing::cluster::{NodeConfig, Timing};
+use proglog::testing::service::ClusterChange;
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use proglog::cluster::{Node, NodeConfig, Seeds, StoppedServer};
 use proglog::log::{LogError, Offset};
-use proglog::service::{ClusterChange, ServerInfo, ServerRole, ServiceError};
+use proglog::testing::cluster::{Node, NodeConfig, Seeds, StoppedServer};
+use proglog::testing::service::{ClusterChange, ServerInfo, ServerRole, ServiceError};
 use tokio::time::timeout;
 
 use crate::nodes::{Nodes, batch, config, listen};

@@ -1,6 +1,6 @@
 //! What each node shows of its cluster.
 
-use proglog::service::ClusterChange;
+use proglog::testing::service::ClusterChange;
 
 use crate::nodes::Nodes;
 use crate::waiting::until;

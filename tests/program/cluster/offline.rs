@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use proglog::cluster::{Node, Seeds, StoppedServer};
-use proglog::log::member::{Boundary, MemberLog};
 use proglog::log::{LogConfig, Offset};
-use proglog::service::{ClusterChange, ServerRole};
+use proglog::testing::cluster::{Node, Seeds, StoppedServer};
+use proglog::testing::log::member::{Boundary, MemberLog};
+use proglog::testing::service::{ClusterChange, ServerRole};
 
 use crate::nodes::{Nodes, all_records, batch, config, listen, steady};
 use crate::waiting::until;

@@ -10,8 +10,9 @@ use std::time::{Duration, Instant};
 
 use proglog::client::{Client, ClientConfig, ClientError, RetryConfig};
 use proglog::service::{Batch, NewRecord, Offset};
-use proglog::wire::v1;
-use proglog::wire::v1::log_client::LogClient;
+use proglog::testing::private_methods::*;
+use proglog::testing::wire::v1;
+use proglog::testing::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 

@@ -9,8 +9,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use futures_util::future::join_all;
-use proglog::cluster::{Node, Peer, Seeds, StoppedServer};
 use proglog::log::{Append, Log, LogConfig, LogReader, NewRecord, Offset, Verdict, verify};
+use proglog::testing::cluster::{Node, Peer, Seeds, StoppedServer};
 use tempfile::TempDir;
 
 use crate::nodes::{batch, config, listen};

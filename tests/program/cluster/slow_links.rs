@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use proglog::cluster::{Node, NodeConfig, Seeds, Timing};
 use proglog::log::Offset;
+use proglog::testing::cluster::{Node, NodeConfig, Seeds, Timing};
 use rustix::process::Signal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

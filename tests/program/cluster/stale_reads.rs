@@ -2,8 +2,9 @@
 
 use futures_util::future::join_all;
 use proglog::client::{Client, ClientConfig, RetryConfig};
-use proglog::wire::v1::GetLogRequest;
-use proglog::wire::v1::log_client::LogClient;
+use proglog::testing::private_methods::*;
+use proglog::testing::wire::v1::GetLogRequest;
+use proglog::testing::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 
 use crate::servers::{NAMES, Servers, proglog};

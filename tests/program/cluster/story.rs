@@ -1,5 +1,6 @@
 //! What servers log without `-v` about starts, stops and changes of the leader.
 
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 
 use crate::servers::{NAMES, Servers};

@@ -1,8 +1,8 @@
 //! The log holds a prefix of each `ProduceStream`, however the stream ends.
 
 use futures_util::{StreamExt, stream};
-use proglog::wire::v1;
-use proglog::wire::v1::log_client::LogClient;
+use proglog::testing::wire::v1;
+use proglog::testing::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 use tonic::Streaming;
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use proglog::client::{Client, ClientConfig, Partitioner, TopicProducerConfig, TopicRecord};
 use proglog::log::{LogName, LogSettings};
 use proglog::service::NewRecord;
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use tokio::io::AsyncWriteExt;
 

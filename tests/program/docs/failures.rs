@@ -6,7 +6,7 @@ use proglog::log::{
     CatalogError, CorruptReason, Corruption, LogConfig, LogError, Position, ProducerError,
     TransactionError,
 };
-use proglog::service::{Offset, RecoveryProgress, ServiceError};
+use proglog::testing::service::{Offset, RecoveryProgress, ServiceError};
 
 /// Returns each kind of error once, except for `OutOfRange`: an offset below the log and one past its end have
 /// different statuses.

@@ -9,14 +9,14 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use http_body_util::Full;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use proglog::cluster::{NodeConfig, Timing};
 use proglog::log::LogConfig;
-use proglog::server::ServerConfig;
-use proglog::service::{
+use proglog::testing::FakeLog;
+use proglog::testing::cluster::{NodeConfig, Timing};
+use proglog::testing::server::ServerConfig;
+use proglog::testing::service::{
     Appended, Batch, Durability, LocalLogConfig, NewRecord, Offset, ServiceError,
 };
-use proglog::testing::FakeLog;
-use proglog::wire::v1::{self, log_client::LogClient};
+use proglog::testing::wire::v1::{self, log_client::LogClient};
 use prost::Message;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -83,7 +83,8 @@ impl Server {
     }
 
     async fn produce(&self, records: Vec<v1::Record>) -> Code {
-        let request = v1::ProduceBatchRequest { records, expected_offset: None };
+        let request =
+            v1::ProduceBatchRequest { records, expected_offset: None, ..Default::default() };
         let produced = self.client().await.produce_batch(request).await;
         produced.map_or_else(|status| status.code(), |_| Code::Ok)
     }
@@ -227,6 +228,7 @@ async fn of_a_message() {
         let mut request = v1::ProduceBatchRequest {
             records: vec![record(3 << 20), record(1 << 20)],
             expected_offset: None,
+            ..Default::default()
         };
         request.records[1] = record((1 << 20) + n_bytes - request.encoded_len());
         assert_eq!(request.encoded_len(), n_bytes);

@@ -2,7 +2,7 @@
 
 use futures_util::StreamExt;
 use proglog::log::LogConfig;
-use proglog::wire::v1;
+use proglog::testing::wire::v1;
 use tonic::{Code, Status};
 
 use crate::grpc::support::{
@@ -165,7 +165,7 @@ async fn records_that_were_read_are_accepted_even_if_their_times_look_like_secon
     let records = message.expect("a message").records;
     let one = v1::ProduceRequest { record: Some(records[1].clone()), expected_offset: None };
     let mut client = target.client().await;
-    let all = v1::ProduceBatchRequest { records, expected_offset: None };
+    let all = v1::ProduceBatchRequest { records, expected_offset: None, ..Default::default() };
     client.produce_batch(all).await.expect("appended");
     client.produce(one).await.expect("appended");
     source.stop().await;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use proglog::log::LogConfig;
-use proglog::service::{DiskUse, DiskWatch, Offset, Watermarks};
-use proglog::wire::v1;
+use proglog::testing::service::{DiskUse, DiskWatch, Offset, Watermarks};
+use proglog::testing::wire::v1;
 use tonic::Code;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -69,8 +69,11 @@ async fn a_stream_whose_records_are_removed_is_told_the_range_and_gets_none_cut(
     // The value is larger than what can be on its way to a client that doesn't read.
     let value = "x".repeat(200_000);
     for _ in 0..N_RECORDS {
-        let request =
-            v1::ProduceBatchRequest { records: vec![record(&value)], expected_offset: None };
+        let request = v1::ProduceBatchRequest {
+            records: vec![record(&value)],
+            expected_offset: None,
+            ..Default::default()
+        };
         client.produce_batch(request).await.expect("appended");
     }
     let stream = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await;

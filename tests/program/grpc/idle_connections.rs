@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use proglog::log::DEFAULT_MAX_RECORD_BYTES;
-use proglog::server::ServerConfig;
-use proglog::wire::v1;
+use proglog::testing::log::DEFAULT_MAX_RECORD_BYTES;
+use proglog::testing::server::ServerConfig;
+use proglog::testing::wire::v1;
 
 use crate::grpc::support::{Client, Server, produce, within_patience};
 

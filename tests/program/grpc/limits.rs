@@ -8,10 +8,10 @@ use futures_util::StreamExt;
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use proglog::log::{DEFAULT_MAX_RECORD_BYTES, LogConfig};
-use proglog::server::ServerConfig;
-use proglog::wire::v1;
-use proglog::wire::v1::log_client::LogClient;
+use proglog::testing::log::{DEFAULT_MAX_RECORD_BYTES, LogConfig};
+use proglog::testing::server::ServerConfig;
+use proglog::testing::wire::v1;
+use proglog::testing::wire::v1::log_client::LogClient;
 use tonic::Code;
 
 use crate::grpc::support::{Server, produce, rejected, within_patience};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use proglog::wire::v1;
+use proglog::testing::wire::v1;
 use rustix::process::Signal;
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::transport::{Channel, Endpoint};

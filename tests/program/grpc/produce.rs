@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use proglog::wire::v1;
-use proglog::wire::v1::log_client::LogClient;
+use proglog::testing::wire::v1;
+use proglog::testing::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 use tonic::Code;
 
@@ -67,7 +67,7 @@ async fn rejections_have_a_code_a_reason_and_numbers() {
     rejected(&empty.expect_err("an empty batch"), Code::InvalidArgument, "EMPTY_BATCH");
 
     let records = vec![v1::Record::default(); 100_001];
-    let request = v1::ProduceBatchRequest { records, expected_offset: None };
+    let request = v1::ProduceBatchRequest { records, expected_offset: None, ..Default::default() };
     let too_many = client.produce_batch(request).await.expect_err("too many records");
     rejected(&too_many, Code::InvalidArgument, "BATCH_TOO_LARGE");
 
@@ -77,7 +77,7 @@ async fn rejections_have_a_code_a_reason_and_numbers() {
     let numbers = rejected(&single, Code::InvalidArgument, "TIMESTAMP_AHEAD");
     assert_eq!(numbers["timestamp_us"], (u64::MAX / 2).to_string());
     let records = vec![record("x"), ahead];
-    let batch = v1::ProduceBatchRequest { records, expected_offset: None };
+    let batch = v1::ProduceBatchRequest { records, expected_offset: None, ..Default::default() };
     let batch = client.produce_batch(batch).await.expect_err("one of them is");
     rejected(&batch, Code::InvalidArgument, "TIMESTAMP_AHEAD");
     // Records of a stream before the rejected one are appended.
@@ -87,7 +87,7 @@ async fn rejections_have_a_code_a_reason_and_numbers() {
     let third = responses.message().await.expect_err("the second one is");
     rejected(&third, Code::InvalidArgument, "TIMESTAMP_AHEAD");
 
-    let reserved = v1::Record { r#type: proglog::log::TYPE_LOST, ..record("x") };
+    let reserved = v1::Record { r#type: proglog::testing::log::TYPE_LOST, ..record("x") };
     let request = v1::ProduceRequest { record: Some(reserved), expected_offset: None };
     let reserved = client.produce(request).await.expect_err("the type is reserved");
     rejected(&reserved, Code::InvalidArgument, "RESERVED_TYPE");

@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt, stream};
 use proglog::service::Offset;
-use proglog::wire::v1;
+use proglog::testing::wire::v1;
 use tonic::{Code, Status};
 
 use crate::grpc::support::{MAX_RECORD_BYTES, Server, fill, produce, rejected, within_patience};

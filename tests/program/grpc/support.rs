@@ -3,11 +3,11 @@
 use std::future::Future;
 use std::ops::Deref;
 
-use proglog::log::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogName};
-use proglog::server::ServerConfig;
-use proglog::service::LogHandle;
-use proglog::wire::v1;
-use proglog::wire::v1::log_client::LogClient;
+use proglog::testing::log::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogName};
+use proglog::testing::server::ServerConfig;
+use proglog::testing::service::LogHandle;
+use proglog::testing::wire::v1;
+use proglog::testing::wire::v1::log_client::LogClient;
 use tempfile::TempDir;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -97,7 +97,7 @@ pub(crate) fn produce(value: &str) -> v1::ProduceRequest {
 /// Appends `n_records` records in one batch. Each has its number as its value.
 pub(crate) async fn fill(client: &mut Client, n_records: usize) {
     let records = (0..n_records).map(|number| record(&number.to_string())).collect();
-    let request = v1::ProduceBatchRequest { records, expected_offset: None };
+    let request = v1::ProduceBatchRequest { records, expected_offset: None, ..Default::default() };
     client.produce_batch(request).await.expect("appended");
 }
 

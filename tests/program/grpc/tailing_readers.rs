@@ -9,8 +9,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt;
-use proglog::wire::v1;
-use proglog::wire::v1::log_client::LogClient;
+use proglog::testing::wire::v1;
+use proglog::testing::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 use tonic::Streaming;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use proglog::log::{CommitPolicy, Log, LogConfig, Offset};
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 
 use super::support::{single_node, start};

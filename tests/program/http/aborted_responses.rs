@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use proglog::log::{LogConfig, SyncPolicy};
-use proglog::server::ServerConfig;
+use proglog::testing::server::ServerConfig;
 use rustix::process::Signal;
 
 use crate::http::damage::{flip_a_bit, with_damage};

@@ -1,7 +1,7 @@
 //! `POST /v1/records`: batches in every form. Each is appended as a whole or not at all.
 
 use proglog::log::{LogConfig, LogError};
-use proglog::service::{Offset, ServiceError};
+use proglog::testing::service::{Offset, ServiceError};
 use serde_json::json;
 
 use crate::http::support::{BYTES, FakeLog, JSON, NDJSON, Response, Server, defaults, request};

@@ -6,7 +6,7 @@ use std::thread;
 use flate2::Compression;
 use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
 use proglog::log::LogConfig;
-use proglog::server::ServerConfig;
+use proglog::testing::server::ServerConfig;
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
 use crate::http::support::{BYTES, NDJSON, Response, Server, defaults, request_with};

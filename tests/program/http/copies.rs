@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use proglog::log::{Append, DEFAULT_MAX_RECORD_BYTES, Header, Log, LogConfig, NewRecord};
+use proglog::testing::log::{Append, DEFAULT_MAX_RECORD_BYTES, Header, Log, LogConfig, NewRecord};
 
 use crate::http::support::{BYTES, JSON, NDJSON, Response, Server};
 

@@ -1,7 +1,7 @@
 //! Web pages of other servers that the configuration names: they may send requests and read the responses.
 
 use proglog::log::LogConfig;
-use proglog::server::ServerConfig;
+use proglog::testing::server::ServerConfig;
 
 use crate::http::support::{Response, Server, defaults};
 

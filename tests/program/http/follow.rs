@@ -4,7 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use jiff::{SignedDuration, Timestamp};
-use proglog::server::ServerConfig;
+use proglog::testing::server::ServerConfig;
 
 use crate::http::support::{Client, EVENTS, JSON, Response, Server, defaults, request_with};
 

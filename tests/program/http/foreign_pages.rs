@@ -1,6 +1,6 @@
 //! Web pages of other servers: a browser on this machine sends their requests, and all are rejected.
 
-use proglog::server::ServerConfig;
+use proglog::testing::server::ServerConfig;
 
 use crate::http::support::{Response, Server, defaults, produce_body};
 

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use proglog::log::{Appended, Durability, Offset};
-use proglog::service::{AppendAnswer, ServiceError};
 use proglog::testing::FakeLog;
+use proglog::testing::service::{AppendAnswer, ServiceError};
 
 const APPENDED: Result<Appended, ServiceError> =
     Ok(Appended { first_offset: Offset(0), last_offset: Offset(0), durability: Durability::Os });

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::log::{Log, LogConfig};
-use proglog::service::{DiskUse, DiskWatch, LocalLogSet, Watermarks};
+use proglog::testing::private_methods::*;
+use proglog::testing::service::{DiskUse, DiskWatch, LocalLogSet, Watermarks};
 
 use crate::disk_call::Call;
 use crate::http::support::{Server, defaults, produce_body};

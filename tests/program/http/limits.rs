@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use proglog::log::LogConfig;
-use proglog::server::ServerConfig;
+use proglog::testing::server::ServerConfig;
 
 use crate::http::gate::gated_log;
 use crate::http::support::{NDJSON, Server, defaults, produce_body, request};

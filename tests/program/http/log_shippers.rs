@@ -5,7 +5,7 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-use proglog::service::ServiceError;
+use proglog::testing::service::ServiceError;
 
 use crate::http::support::{BYTES, FakeLog, JSON, NDJSON, Response, Server, defaults};
 
@@ -212,7 +212,7 @@ fn setting(name: &str) -> usize {
 fn the_largest_batches_that_the_settings_of_the_manual_allow_are_accepted() {
     // The limit on records doesn't make batches smaller.
     let dir = tempfile::tempdir().expect("a directory");
-    let config = proglog::server::ServerConfig::for_records_of(1000);
+    let config = proglog::testing::server::ServerConfig::for_records_of(1000);
     let server = Server::with_limits(dir.path(), Default::default(), config);
     for (n_bytes, n_events) in [
         (setting("batch.max_bytes"), setting("batch.max_events")),

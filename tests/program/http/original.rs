@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::thread;
 
 use proglog::log::LogConfig;
-use proglog::service::{Offset, ServiceError};
+use proglog::testing::service::{Offset, ServiceError};
 
 use crate::http::support::{FakeLog, Server, defaults, produce_body};
 

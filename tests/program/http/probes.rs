@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use std::{iter, thread};
 
-use proglog::server::{self, Server};
+use proglog::testing::server::{self, Server};
 use rustix::process::Signal;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;

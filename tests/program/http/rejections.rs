@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use futures_util::{StreamExt, stream};
-use proglog::wire::v1::{self, log_client::LogClient};
+use proglog::testing::wire::v1::{self, log_client::LogClient};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
@@ -66,7 +66,7 @@ async fn over_grpc_a_warning_names_client_reason_and_record() {
     let record = |n_bytes| v1::Record { value: vec![7; n_bytes].into(), ..v1::Record::default() };
     let one = |n_bytes| v1::ProduceRequest { record: Some(record(n_bytes)), expected_offset: None };
     let records = vec![record(1), record(101)];
-    let batch = v1::ProduceBatchRequest { records, expected_offset: None };
+    let batch = v1::ProduceBatchRequest { records, expected_offset: None, ..Default::default() };
     let status = log.produce_batch(batch).await.expect_err("too large");
     assert_eq!(status.metadata().get("proglog-record").expect("a number"), "2");
     let acknowledged = log.produce_stream(stream::iter([1, 1, 101].map(one))).await;

@@ -4,7 +4,7 @@ use std::net::TcpStream;
 use std::thread;
 use std::time::Duration;
 
-use proglog::server::ServerConfig;
+use proglog::testing::server::ServerConfig;
 
 use crate::http::gate::gated_log;
 use crate::http::support::{Client, Server, defaults, produce_body};

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use proglog::log::{LogConfig, LogError};
-use proglog::service::{
+use proglog::testing::service::{
     LogRegistry, Offset, ProgressNote, RecoveryProgress, ServiceError, observer,
 };
-use proglog::telemetry::Metrics;
+use proglog::testing::telemetry::Metrics;
 
 use crate::http::support::{EVENTS, FakeLog, Server, defaults, produce_body, request_with};
 use crate::in_process::open_logs;

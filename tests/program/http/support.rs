@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use proglog::log::LogConfig;
-use proglog::server::ServerConfig;
-use proglog::service::LogRegistry;
 pub(crate) use proglog::testing::FakeLog;
+use proglog::testing::server::ServerConfig;
+use proglog::testing::service::LogRegistry;
 use tokio::runtime::Runtime;
 
 pub(crate) use crate::http::client::{Client, Response, request, request_with};

@@ -7,8 +7,10 @@ use std::process::Command;
 use std::time::SystemTime;
 
 use bytes::Buf;
-use proglog::telemetry::{ExpositionFormat, LagFigures, Metrics, PeerFigures, RaftFigures};
-use proglog::wire::v1::FILE_DESCRIPTOR_SET;
+use proglog::testing::telemetry::{
+    ExpositionFormat, LagFigures, Metrics, PeerFigures, RaftFigures,
+};
+use proglog::testing::wire::v1::FILE_DESCRIPTOR_SET;
 use prost::Message;
 use prost_types::{DescriptorProto, FileDescriptorSet};
 use rustix::process::Signal;

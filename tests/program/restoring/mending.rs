@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use proglog::log::{CatalogReader, LogName};
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use serde_json::json;
 

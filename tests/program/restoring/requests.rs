@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use proglog::wire::v1::{BeginRestoreResponse, RestoreChunk, RestoreRequest, RestoredLog};
+use proglog::testing::wire::v1::{BeginRestoreResponse, RestoreChunk, RestoreRequest, RestoredLog};
 use prost::Message;
 use rustix::process::Signal;
 use tonic::client::Grpc;

@@ -1,7 +1,7 @@
 //! A restore sends no more than retention keeps, and doesn't fill the disk.
 
 use proglog::log::{Append, LogSet, NewRecord};
-use proglog::service::DiskUse;
+use proglog::testing::service::DiskUse;
 use rustix::process::Signal;
 
 use super::support::{Scene, assert_rejected, document, fill, flip_bit};

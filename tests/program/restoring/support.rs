@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use proglog::log::{CatalogReader, LogName};
+use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use serde_json::Value;
 

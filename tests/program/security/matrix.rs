@@ -483,7 +483,7 @@ async fn nothing_is_missing_from_the_lists() {
 
     let mut served = Vec::new();
     for set in [
-        proglog::wire::v1::FILE_DESCRIPTOR_SET,
+        proglog::testing::wire::v1::FILE_DESCRIPTOR_SET,
         tonic_health::pb::FILE_DESCRIPTOR_SET,
         tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET,
         tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,

@@ -3,7 +3,7 @@
 use futures_util::StreamExt;
 use proglog::client::{Client, ClientConfig, RecordsOptions, RetryConfig, Token};
 use proglog::service::{Batch, NewRecord, Offset};
-use proglog::wire::v1;
+use proglog::testing::wire::v1;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::time::timeout;
 

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use proglog::security::Reload;
-use proglog::security::tls::Reloaded;
+use proglog::testing::security::Reload;
+use proglog::testing::security::tls::Reloaded;
 
 use crate::callers::{Callers, write};
 use crate::security::server::{Caller, Mode, Server};

@@ -7,13 +7,16 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use proglog::log::LogConfig;
-use proglog::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles};
-use proglog::security::{
+use proglog::testing::security::tls::connector;
+use proglog::testing::security::tls::{
+    ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles,
+};
+use proglog::testing::security::{
     AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, Reload, TokenConfig, Users,
     Verifier,
 };
-use proglog::server::{Protection, ServerConfig};
-use proglog::service::{Batch, LogHandle, NewRecord};
+use proglog::testing::server::{Protection, ServerConfig};
+use proglog::testing::service::{Batch, LogHandle, NewRecord};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -169,7 +172,7 @@ impl<'a> Caller<'a> {
         let endpoint =
             Endpoint::from_shared(format!("https://localhost:{}", self.server.running.grpc.port()));
         let endpoint = endpoint.expect("an address");
-        let channel = endpoint.connect_with_connector(self.tls.connector(PATIENCE)).await;
+        let channel = endpoint.connect_with_connector(connector(&self.tls, PATIENCE)).await;
         channel.map_err(|error| format!("{error:?}"))
     }
 

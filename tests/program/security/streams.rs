@@ -1,9 +1,10 @@
 //! Streams end when their caller loses the permission.
 
 use proglog::client::{Client, ClientConfig, RecordsOptions, RetryConfig, Token};
-use proglog::security::Reload;
 use proglog::service::{Batch, NewRecord, Offset};
-use proglog::wire::v1;
+use proglog::testing::security::Reload;
+use proglog::testing::security::tls::connector;
+use proglog::testing::wire::v1;
 use tokio::time::timeout;
 
 use crate::callers::{Callers, now_s, write};
@@ -92,7 +93,7 @@ async fn a_stream_of_appends_ends_when_its_permission_does() {
     let tls = Caller::new(&server, &callers, None, None).tls;
     let endpoint = format!("https://localhost:{}", server.running.grpc.port());
     let endpoint = tonic::transport::Endpoint::from_shared(endpoint).expect("an address");
-    let channel = endpoint.connect_with_connector(tls.connector(PATIENCE)).await;
+    let channel = endpoint.connect_with_connector(connector(&tls, PATIENCE)).await;
     let (sender, receiver) = tokio::sync::mpsc::channel::<v1::ProduceRequest>(1);
     let requests = futures_util::stream::unfold(receiver, async |mut receiver| {
         let request = receiver.recv().await?;

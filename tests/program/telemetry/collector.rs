@@ -18,7 +18,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTraceServiceRequest, ExportTraceServiceResponse,
 };
 use opentelemetry_proto::tonic::trace::v1::Span;
-use proglog::security::tls::{Alpn, IdentityFiles, ServerTls, TlsAcceptor, TlsFiles};
+use proglog::testing::security::tls::{Alpn, IdentityFiles, ServerTls, TlsAcceptor, TlsFiles};
 use prost::Message;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::server::TlsStream;

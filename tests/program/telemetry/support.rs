@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use proglog::log::{CatalogReader, CursorUpdate, Log, LogConfig, Offset};
-use proglog::server::{self, ServerConfig};
-use proglog::service::{
+use proglog::testing::server::{self, ServerConfig};
+use proglog::testing::service::{
     self, DiskUse, LocalLogSet, LocalLogSetConfig, LogRegistry, ProgressNote, Watermarks,
 };
-use proglog::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
-use proglog::wire::v1::log_client::LogClient;
-use proglog::wire::v1::{ConsumeRequest, ProduceRequest, Record};
+use proglog::testing::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
+use proglog::testing::wire::v1::log_client::LogClient;
+use proglog::testing::wire::v1::{ConsumeRequest, ProduceRequest, Record};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

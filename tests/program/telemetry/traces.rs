@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use opentelemetry_proto::tonic::trace::v1::Span;
 use proglog::client::{Client, ClientConfig};
-use proglog::security::tls::Alpn;
 use proglog::service::{Batch, NewRecord};
+use proglog::testing::security::tls::Alpn;
 use rustix::process::Signal;
 use tempfile::TempDir;
 

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use proglog::cluster::simulation::{Fault, flush_bucket};
 use proglog::log::{LogId, LogName, LogSettings};
-use proglog::service::{Batch, ClusterChange, NewRecord, Offset, Producer, ServiceError};
+use proglog::testing::cluster::simulation::{Fault, flush_bucket};
+use proglog::testing::service::{Batch, ClusterChange, NewRecord, Offset, Producer, ServiceError};
 
 use super::checks::{name_of, read_whole};
 use super::requests::{GET_ROOT, Health, PUT_MANIFEST, PUT_ROOT};

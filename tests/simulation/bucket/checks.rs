@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use proglog::cluster::Node;
-use proglog::cluster::simulation::{first_local, flush_bucket};
 use proglog::log::{LogError, LogName};
-use proglog::service::ServiceError;
+use proglog::testing::cluster::Node;
+use proglog::testing::cluster::simulation::{first_local, flush_bucket};
+use proglog::testing::service::ServiceError;
 
 use crate::cluster::Cluster;
 use crate::reading::{Content, read_from};

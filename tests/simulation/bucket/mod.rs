@@ -13,7 +13,7 @@ mod restores;
 
 use std::time::Duration;
 
-use proglog::cluster::simulation::MemoryBucket;
+use proglog::testing::cluster::simulation::MemoryBucket;
 
 use self::requests::Requests;
 use crate::cases::THREE;

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use proglog::cluster::simulation::flush_bucket;
 use proglog::log::{LogError, LogName};
-use proglog::service::ClusterChange;
+use proglog::testing::cluster::simulation::flush_bucket;
+use proglog::testing::service::ClusterChange;
 
 use super::requests::Health;
 use crate::cases::THREE;

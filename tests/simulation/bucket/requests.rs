@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proglog::cluster::simulation::{Fault, MemoryBucket};
+use proglog::testing::cluster::simulation::{Fault, MemoryBucket};
 
 use crate::cluster::Cluster;
 use crate::random::Random;

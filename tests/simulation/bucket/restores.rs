@@ -7,10 +7,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::simulation::{Machine, flush_bucket, restore, start_node_with_bucket};
-use proglog::cluster::{NodeConfig, Seeds};
 use proglog::log::{CatalogReader, LogEntry, LogError, LogName};
 use proglog::service::{Batch, NewRecord};
+use proglog::testing::cluster::simulation::{
+    Machine, flush_bucket, restore, start_node_with_bucket,
+};
+use proglog::testing::cluster::{NodeConfig, Seeds};
+use proglog::testing::private_methods::*;
 use turmoil::net::TcpListener;
 
 use super::checks::{is_fenced, name_of, read_whole};

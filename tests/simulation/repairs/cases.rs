@@ -7,11 +7,11 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use proglog::cluster::Node;
-use proglog::cluster::simulation::{pack, read_stopped_copy};
-use proglog::log::fs::FileSystem;
 use proglog::log::{CursorUpdate, LogId, LogSettings, Offset, PackOptions};
-use proglog::service::ClusterChange;
+use proglog::testing::cluster::Node;
+use proglog::testing::cluster::simulation::{pack, read_stopped_copy};
+use proglog::testing::log::fs::FileSystem;
+use proglog::testing::service::ClusterChange;
 
 use super::oracle::OwnCopy;
 use super::{Node, Scene};

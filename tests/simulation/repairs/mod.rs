@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-use proglog::cluster::simulation::{pack, read_own_copy, repair};
-use proglog::log::fs::{Access, FileSystem};
 use proglog::log::{Header, LogId, LogName, LogSettings, PackOptions};
 use proglog::service::{Batch, NewRecord, Offset};
+use proglog::testing::cluster::simulation::{pack, read_own_copy, repair};
+use proglog::testing::log::fs::{Access, FileSystem};
 
 use self::oracle::{History, OwnCopy, Update};
 use crate::cases::THREE;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use proglog::log::{Log, LogError, Offset, SegmentInfo};
+use proglog::testing::private_methods::*;
 
 /// A key and its value, which is empty for a delete marker.
 pub(super) type Update = (String, String);

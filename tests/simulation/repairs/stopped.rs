@@ -5,11 +5,11 @@ use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::Node;
-use proglog::cluster::simulation::pack;
-use proglog::log::fs::{Access, FileSystem};
 use proglog::log::{CursorUpdate, LogId, LogSettings, Offset, PackOptions};
 use proglog::service::Batch;
+use proglog::testing::cluster::Node;
+use proglog::testing::cluster::simulation::pack;
+use proglog::testing::log::fs::{Access, FileSystem};
 
 use super::{Node, Scene, to_record};
 use crate::cases::{THREE, run};

@@ -12,8 +12,8 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use futures_util::future::join_all;
-use proglog::cluster::simulation::writes_counts;
 use proglog::log::LogName;
+use proglog::testing::cluster::simulation::writes_counts;
 
 use self::oracle::{Acknowledged, Oracle};
 use self::topics::Kind;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::backup::restore::error::RestoreError;
 use crate::log::LogName;
-use crate::wire::extended::CheckRestoreResponse;
+use crate::wire::v1::CheckRestoreResponse;
 
 /// For each topic that has had producers: the last list with any.
 #[derive(Default)]

@@ -7,7 +7,7 @@ use crate::service::vitals::KEY_URL_WITHOUT_ACL;
 use crate::service::{ClusterInfo, ServerInfo, ServerRole};
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::now_us;
-use crate::wire::extended::{GetHealthResponse, ServerHealth};
+use crate::wire::v1::{GetHealthResponse, ServerHealth};
 
 /// How long before its expiry a certificate gets a note. cert-manager and Let's Encrypt usually renew 30 days before.
 const EXPIRY_NOTICE_SECONDS: i64 = 28 * 86_400;

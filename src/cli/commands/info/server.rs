@@ -11,7 +11,7 @@ use crate::client::LogStatus;
 use crate::log::{Checksums, LogName};
 use crate::service::{NO_LEADER, TAKES_NO_PART};
 use crate::text::time::display_time;
-use crate::wire::extended::GetHealthResponse;
+use crate::wire::v1::GetHealthResponse;
 
 const UNCONFIRMED_HINT: &str = "`proglog cluster status` says why; --allow-unconfirmed shows this node's own offsets, which may be stale";
 

@@ -7,17 +7,17 @@ use super::observer::ObserverHandle;
 use super::offset::Offset;
 
 /// The greatest value of `max_record_bytes` that a log accepts: 1 GiB - 1 KiB.
-pub const MAX_RECORD_BYTES_LIMIT: u64 = (1 << 30) - 1024;
+pub(crate) const MAX_RECORD_BYTES_LIMIT: u64 = (1 << 30) - 1024;
 
 /// Default of [`LogConfig::max_record_bytes`]: 4 MiB - 1 KiB. A gRPC message with one such record
 /// stays below 4 MiB, which is the most that gRPC clients accept by default.
 pub const DEFAULT_MAX_RECORD_BYTES: u64 = (4 << 20) - 1024;
 
 /// Default of [`LogConfig::segment_bytes`]: 1 GiB.
-pub const DEFAULT_SEGMENT_BYTES: u64 = 1 << 30;
+pub(crate) const DEFAULT_SEGMENT_BYTES: u64 = 1 << 30;
 
 /// Default of [`LogConfig::max_waiting_bytes`]: 8 MiB.
-pub const DEFAULT_MAX_WAITING_BYTES: u64 = 8 << 20;
+pub(crate) const DEFAULT_MAX_WAITING_BYTES: u64 = 8 << 20;
 
 /// When appended records are synced to disk (fsync).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -176,13 +176,6 @@ pub enum LogError {
         /// The offset the next append would get.
         next: Offset,
     },
-    /// Backpressure: too many bytes are queued for appending. Only [`Log::try_append`](crate::log::Log::try_append)
-    /// returns this.
-    #[error("{waiting_bytes} bytes are queued for appending: retry later")]
-    Busy {
-        /// The number of bytes that wait.
-        waiting_bytes: u64,
-    },
     /// An earlier write or sync failed. What the disk holds is unknown until the log is opened again.
     #[error("the log rejects appends after a failure ({cause}) until it is opened again")]
     Failed {

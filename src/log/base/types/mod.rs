@@ -18,17 +18,16 @@ mod time_limits;
 mod transaction_error;
 
 pub use catalog_error::CatalogError;
-pub use config::{
-    CommitPolicy, DEFAULT_MAX_RECORD_BYTES, DEFAULT_MAX_WAITING_BYTES, DEFAULT_SEGMENT_BYTES,
-    Durability, LogConfig, MAX_RECORD_BYTES_LIMIT, SyncPolicy,
-};
+pub use config::{CommitPolicy, DEFAULT_MAX_RECORD_BYTES, Durability, LogConfig, SyncPolicy};
+pub(crate) use config::{DEFAULT_MAX_WAITING_BYTES, DEFAULT_SEGMENT_BYTES, MAX_RECORD_BYTES_LIMIT};
 pub use config_error::ConfigError;
 pub use corruption::{CorruptReason, Corruption};
 pub use entry_id::EntryId;
 pub use error::LogError;
 pub use log_name::{LogId, LogName};
 pub use observer::{Commit, Observer, ObserverHandle, RecoveryProgress};
-pub use offset::{Offset, Position, RelativeOffset};
+pub(crate) use offset::RelativeOffset;
+pub use offset::{Offset, Position};
 pub use producer_error::ProducerError;
 pub use recovery::{Recovery, TornTail};
 pub(crate) use removal_check::{UnsafeRemoval, check_removal};

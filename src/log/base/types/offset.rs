@@ -54,7 +54,7 @@ impl Offset {
 
     /// The offset relative to `base`, if a segment that starts there can hold it.
     #[must_use]
-    pub fn relative_to(self, base: Offset) -> Option<RelativeOffset> {
+    pub(crate) fn relative_to(self, base: Offset) -> Option<RelativeOffset> {
         let relative = self.0.checked_sub(base.0)?;
         u32::try_from(relative).ok().map(RelativeOffset)
     }

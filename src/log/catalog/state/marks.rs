@@ -12,10 +12,6 @@ use crate::log::catalog::cursor::Cursor;
 pub(super) struct Marks(RedBlackTreeMapSync<Box<str>, RedBlackTreeMapSync<Box<str>, u64>>);
 
 impl Marks {
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(super) fn has(&self, group: &str, topic: &str) -> bool {
         self.0.get(group).is_some_and(|topics| topics.contains_key(topic))
     }

@@ -28,7 +28,7 @@ fn every_reader_skips_aborted_records_and_waits_at_the_oldest_open_transaction()
     for scan in &mut scans {
         assert_eq!((offsets(scan), scan.position()), (vec![0, 1, 3], Offset(4)));
     }
-    let stable = [scene.log.stable_offset(), committed.next_offset(), reader.next_offset()];
+    let stable = [scene.log.stable_offset(), committed.stable_offset(), reader.next_offset()];
     let ends = [scene.log.next_offset(), committed.append_offset(), reader.append_offset()];
     assert_eq!((stable, ends), ([Offset(4); 3], [Offset(6); 3]));
     assert_eq!(scene.log.committed_offset(), Offset(4));
@@ -64,7 +64,6 @@ fn an_offset_between_the_stable_offset_and_the_end_is_valid_and_has_nothing_yet(
     assert!(scans.iter_mut().all(|scan| scan.next_record().is_none()));
     assert!(scene.log.scan(Offset(6)).is_ok() && scene.log.scan(Offset(7)).is_err());
     assert!(!scene.log.wait_for(Offset(4), Duration::ZERO));
-    assert!(!scene.log.committed().wait_for(Offset(4), Duration::ZERO));
     assert!(!reader.wait_for(Offset(4), Duration::ZERO).unwrap());
     assert_eq!(scene.log.offset_at_time(u64::MAX).unwrap(), Offset(4));
     assert_eq!(reader.offset_at_time(u64::MAX).unwrap(), Offset(4));

@@ -29,7 +29,7 @@ impl Replica {
     /// Creates a node whose log begins after `boundary`. The directory must hold no records.
     ///
     /// # Errors
-    /// The errors of [`MemberLog::create`].
+    /// `HasRecords` or `ClusterMember` if the directory is in use for something else, and the errors of opening a log.
     pub(crate) fn create(
         fs: Arc<dyn FileSystem>,
         dir: &Path,

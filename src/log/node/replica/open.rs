@@ -104,7 +104,7 @@ impl Replica {
     /// Opens the directory of a node. One without a WAL is migrated.
     ///
     /// # Errors
-    /// The errors of [`MemberLog::open`]. After `NodeDamaged`, no log was changed.
+    /// The errors of [`MemberLog::open_on`]. After `NodeDamaged`, no log was changed.
     pub(crate) fn open(
         fs: Arc<dyn FileSystem>,
         dir: &Path,

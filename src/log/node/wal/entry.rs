@@ -15,7 +15,6 @@ pub struct Entry<'a> {
 
 /// The content of an entry to be appended.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Payload<'a> {
     /// A control entry, which holds no records.
     Control(Control),
@@ -35,7 +34,6 @@ pub enum Payload<'a> {
 
 /// The result of appending an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Stored {
     /// A control entry was stored.
     Control,
@@ -66,7 +64,6 @@ pub struct StoredEntry {
 
 /// The content of a stored entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum StoredPayload {
     /// No records.
     Control(Control),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{Entry, MemberLog, Payload};
 use crate::log::base::raft::{Control, DurableFile, FreshStart, Identity, RaftDir, Vote};
-use crate::log::base::system::fs::{FileSystem, OsFileSystem};
+use crate::log::base::system::fs::FileSystem;
 use crate::log::base::types::{EntryId, LogConfig, LogError};
 
 impl MemberLog {
@@ -16,22 +16,8 @@ impl MemberLog {
     /// A crash leaves the old node, or the new one. If an earlier call was interrupted, this one only finishes that.
     ///
     /// # Errors
-    /// The errors of [`MemberLog::open`]. If the log rejects entries, the error of [`MemberLog::refusal`]; then
+    /// The errors of [`MemberLog::open_on`]. If the log rejects entries, the error of [`MemberLog::refusal`]; then
     /// nothing was changed.
-    pub fn start_afresh(
-        dir: &Path,
-        config: LogConfig,
-        (node, cluster): (u64, u64),
-        members: &[u8],
-    ) -> Result<MemberLog, LogError> {
-        let fs = Arc::new(OsFileSystem);
-        MemberLog::start_afresh_on(fs, dir, config, (node, cluster), members)
-    }
-
-    /// Like [`MemberLog::start_afresh`], on a file system that the caller provides.
-    ///
-    /// # Errors
-    /// The errors of [`MemberLog::start_afresh`].
     pub fn start_afresh_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,

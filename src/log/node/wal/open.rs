@@ -29,42 +29,6 @@ impl MemberLog {
         RaftDir::of(&dir).is_member()
     }
 
-    /// Creates a new node, `node` of `cluster`, in `dir`, which has to be empty. The log begins after `snapshot`, which
-    /// is `Boundary::default()` in a new cluster.
-    ///
-    /// # Errors
-    /// `HasRecords`, `ClusterMember`: the directory is in use for something else. The errors of [`Log::open`].
-    pub fn create(
-        dir: &Path,
-        config: LogConfig,
-        (node, cluster): (u64, u64),
-        snapshot: &Boundary,
-    ) -> Result<MemberLog, LogError> {
-        MemberLog::create_on(Arc::new(OsFileSystem), dir, config, (node, cluster), snapshot)
-    }
-
-    /// Like [`MemberLog::create`], on a file system that the caller provides.
-    ///
-    /// # Errors
-    /// The errors of [`MemberLog::create`].
-    pub fn create_on(
-        fs: Arc<dyn FileSystem>,
-        dir: &Path,
-        config: LogConfig,
-        (node, cluster): (u64, u64),
-        snapshot: &Boundary,
-    ) -> Result<MemberLog, LogError> {
-        config.validate()?;
-        let dir = LogDir::open_or_create(fs, dir)?;
-        let lock = WriterLock::take(&dir)?;
-        if RaftDir::of(&dir).is_member()? {
-            return Err(LogError::ClusterMember { dir: dir.path });
-        }
-        losses::check(&dir)?;
-        MemberLog::remove_empty_log(&dir)?;
-        MemberLog::create_in(dir, lock, config, Identity { node, cluster, n_starts: 0 }, snapshot)
-    }
-
     /// Creates and opens the log in an empty directory that is locked.
     pub(in crate::log) fn create_in(
         dir: LogDir,
@@ -93,14 +57,6 @@ impl MemberLog {
     /// `NotAMember`; `Migrated`, if the node's Raft log is its WAL; `MemberDamaged`, if the node's persistent Raft
     /// state is unreadable; `NodeDamaged`, if it has lost something that it had acknowledged: then nothing was changed.
     /// The errors of [`Log::open`].
-    pub fn open(dir: &Path, config: LogConfig) -> Result<MemberLog, LogError> {
-        MemberLog::open_on(Arc::new(OsFileSystem), dir, config)
-    }
-
-    /// Like [`MemberLog::open`], on a file system that the caller provides.
-    ///
-    /// # Errors
-    /// The errors of [`MemberLog::open`].
     pub fn open_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::MemberLog;
-use super::entry::{Stored, StoredEntry, StoredPayload};
+use super::entry::{StoredEntry, StoredPayload};
 use super::entry_index::Location;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::raft::Control;
@@ -86,32 +86,6 @@ impl MemberLog {
         }
         let id = self.entry_of(first)?;
         Ok(Some(id).filter(|id| id.index == index))
-    }
-
-    /// The ID of the entry with this index, and the result of appending it; `None` if the log doesn't have it. No
-    /// record is read, unless the entry is an old one.
-    ///
-    /// # Errors
-    /// A failed read.
-    pub fn stored(&self, index: u64) -> Result<Option<(EntryId, Stored)>, LogError> {
-        self.consistently(|| {
-            if index < self.index().first_index() {
-                return Ok(None);
-            }
-            let Some(id) = self.id_at(index)? else { return Ok(None) };
-            let control = self.index().control(index).map(|entry| match entry.control {
-                Control::Void { expected, next } => Stored::Void { expected, next },
-                _ => Stored::Control,
-            });
-            let stored = match control {
-                Some(control) => control,
-                None => Stored::Records {
-                    first: self.start_of(index)?,
-                    next: self.start_of(index + 1)?,
-                },
-            };
-            Ok(Some((id, stored)))
-        })
     }
 
     /// The entry that the record at `offset` belongs to. The record isn't copied.

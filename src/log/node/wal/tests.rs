@@ -66,9 +66,9 @@ fn entries_are_read_as_they_were_appended_also_by_another_member() {
 #[test]
 fn users_see_committed_batches_here_and_in_other_processes() {
     let (dir, member) = with_ten();
-    assert_eq!(member.records().next_offset(), Offset(0));
+    assert_eq!(member.records().stable_offset(), Offset(0));
     member.commit(3).expect("a commit");
-    assert_eq!(member.records().next_offset(), Offset(6));
+    assert_eq!(member.records().stable_offset(), Offset(6));
     member.sync().expect("a sync");
     member.save_committed().expect("a write");
     let path = dir.path().join("log");
@@ -117,9 +117,6 @@ fn a_batch_that_names_another_offset_becomes_a_void() {
     let void = Stored::Void { expected: Offset(18), next: Offset(19) };
     let at = |first| Stored::Records { first: Offset(first), next: Offset(first + 1) };
     assert_eq!(stored.expect("entries"), [at(18), void, at(19)]);
-    let looked_up = |index| member.stored(index).expect("no read").map(|(_, stored)| stored);
-    assert_eq!([10, 11, 12].map(looked_up), [at(18), void, at(19)].map(Some));
-    assert_eq!((looked_up(0), looked_up(13)), (Some(Stored::Control), None));
     let entries = member.entries(11..12, u64::MAX).expect("an entry");
     let control = Control::Void { expected: Offset(18), next: Offset(19) };
     assert_eq!(entries[0].payload, StoredPayload::Control(control));
@@ -144,7 +141,7 @@ fn a_commit_shows_no_record_of_an_entry_that_is_being_appended() {
             let Some(last) = member.last() else { continue };
             next_index = last.index + 1;
             member.commit(last.index).expect("a commit");
-            assert_eq!(member.records().next_offset(), Offset(next_index));
+            assert_eq!(member.records().stable_offset(), Offset(next_index));
         }
     });
 }
@@ -174,13 +171,13 @@ fn a_snapshot_keeps_what_follows_its_entry_and_wipes_any_other_log() {
     let snapshot = member.boundary_after(id(5, 1)).expect("an entry");
     assert_eq!((snapshot.last, snapshot.next_offset), (Some(id(5, 1)), Offset(10)));
     member.purge(id(5, 1)).expect("a purge");
-    assert_eq!(member.records().lowest_offset(), Offset(6), "segments go as a whole");
+    assert_eq!(member.records().first_readable(), Offset(6), "segments go as a whole");
     assert_eq!(member.entries(5..9, 1).expect_err("purged").code(), "no_such_entry");
     assert_eq!(member.entries(6..9, u64::MAX).expect("entries").len(), 3);
     let later = Boundary { last: Some(id(7, 2)), next_offset: Offset(500), ..Boundary::default() };
     member.install(&later).expect("another log's snapshot");
     assert_eq!((member.last(), member.boundary()), (later.last, later.clone()));
-    assert_eq!(member.records().next_offset(), Offset(500));
+    assert_eq!(member.records().stable_offset(), Offset(500));
     let records = [NewRecord::new(b"after it")];
     member.append(&[batch(8, 2, &records)]).expect("an entry");
     drop(member);
@@ -239,7 +236,7 @@ fn who_learns_that_an_entry_is_committed_can_read_its_records() {
         let mut n_committed = 0;
         while n_committed < N_BATCHES {
             n_committed = member.committed().map_or(0, |committed| committed.index + 1);
-            assert!(member.records().next_offset() >= Offset(n_committed));
+            assert!(member.records().stable_offset() >= Offset(n_committed));
         }
     });
 }
@@ -260,7 +257,7 @@ fn a_new_member_knows_nothing_of_what_an_earlier_one_had_committed() {
     member.append(&[batch(0, 1, &[NewRecord::new(b"a")])]).expect("an entry");
     drop(member);
     let member = MemberLog::open(&path, small()).expect("the member");
-    assert_eq!((member.committed(), member.records().next_offset()), (None, Offset(0)));
+    assert_eq!((member.committed(), member.records().stable_offset()), (None, Offset(0)));
 }
 
 #[test]

@@ -121,17 +121,8 @@ impl MemberLog {
         Ok(())
     }
 
-    /// Compacts the log: moves the snapshot to a committed entry, and removes the segments that lie wholly before it. A
-    /// snapshot at or after that entry stays, and segments that a full disk has left before it are removed now.
-    ///
-    /// # Errors
-    /// `NoSuchEntry`: the log doesn't have it. Why the log rejects entries, or an I/O error.
-    pub fn purge(&self, id: EntryId) -> Result<(), LogError> {
-        self.forget_up_to(id)?;
-        self.remove_purged()
-    }
-
-    /// The quick part of [`MemberLog::purge`]: moves the snapshot durably, and removes no segment.
+    /// Moves the snapshot durably to a committed entry, unless it is there or later. [`MemberLog::remove_purged`] then
+    /// removes the segments before it.
     pub(crate) fn forget_up_to(&self, id: EntryId) -> Result<(), LogError> {
         let mut snapshot = self.boundary();
         if snapshot.last.is_none_or(|last| last.index < id.index) {

@@ -6,7 +6,7 @@ use crate::log::base::types::Offset;
 use crate::log::segment::pack::writer::PackLayout;
 
 /// Default of [`PackOptions::memory_bytes`]: 100 MiB, which hold 3.6 million keys.
-pub const DEFAULT_COMPACT_MEMORY_BYTES: u64 = 100 << 20;
+pub(crate) const DEFAULT_COMPACT_MEMORY_BYTES: u64 = 100 << 20;
 
 /// A compressed log's active segment is sealed at this size.
 pub(crate) const MAX_ACTIVE_BYTES: u64 = 64 << 20;
@@ -97,7 +97,7 @@ pub struct Packed {
 /// How far a pass has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct PackProgress {
+pub(crate) struct PackProgress {
     /// The bytes of frames that were read.
     pub done_bytes: u64,
     /// The bytes of frames that the pass will read in total. This estimate may change while the pass runs.

@@ -46,7 +46,7 @@ impl FrameForm {
 /// The frames of a range within one segment, tombstones too. Their checksums were verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Frames {
+pub(crate) struct Frames {
     /// The frames, as `docs/internals/format-segments.md` specifies them.
     pub bytes: Vec<u8>,
     /// The offset after them.

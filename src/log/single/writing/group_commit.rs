@@ -44,13 +44,6 @@ struct Queue {
     n_blocked: usize,
 }
 
-/// The behaviour of an append while the queue is full.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::log) enum WhenBusy {
-    Block,
-    Reject,
-}
-
 impl GroupCommit {
     pub(in crate::log) fn new(writer: Writer, max_waiting_bytes: u64) -> Self {
         GroupCommit {
@@ -68,12 +61,12 @@ impl GroupCommit {
 
     /// Appends one batch, which may share its write and sync with batches of other threads. If there is no combiner,
     /// the batch isn't copied.
-    pub(in crate::log) fn append(&self, batch: &Append<'_>, when_busy: WhenBusy) -> AppendResult {
+    pub(in crate::log) fn append(&self, batch: &Append<'_>) -> AppendResult {
         if self.try_become_combiner() {
             return self.write_own(batch);
         }
         // The batch is copied before the queue is locked. If the combiner is done by then, the copy isn't needed.
-        match self.join(batch.to_waiting(), when_busy)? {
+        match self.join(batch.to_waiting()) {
             Some(ticket) => self.wait_for_result(&ticket),
             None => self.write_own(batch),
         }
@@ -119,27 +112,24 @@ impl GroupCommit {
 
     /// Queues a batch, once it fits. `None` if the combiner is done by then: this thread is the combiner now, and
     /// writes the batch itself.
-    fn join(&self, batch: WaitingBatch, when_busy: WhenBusy) -> Result<Option<Ticket>, LogError> {
+    fn join(&self, batch: WaitingBatch) -> Option<Ticket> {
         let n_bytes = batch.memory_bytes();
         let mut queue = self.queue.lock();
         while queue.has_combiner
             && queue.n_bytes > 0
             && queue.n_bytes + n_bytes > self.max_waiting_bytes
         {
-            if when_busy == WhenBusy::Reject {
-                return Err(LogError::Busy { waiting_bytes: queue.n_bytes });
-            }
             queue.n_blocked += 1;
             queue = self.has_capacity.wait(queue);
             queue.n_blocked -= 1;
         }
         if !mem::replace(&mut queue.has_combiner, true) {
-            return Ok(None);
+            return None;
         }
         let ticket = Ticket { waiters: Arc::clone(&queue.waiters), number: queue.batches.len() };
         queue.n_bytes += n_bytes;
         queue.batches.push(batch);
-        Ok(Some(ticket))
+        Some(ticket)
     }
 
     /// Waits until a combiner, which may be this thread, has written this thread's batch.

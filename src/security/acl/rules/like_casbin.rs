@@ -36,6 +36,10 @@ const MODELS: &[(&[(&str, &str)], bool)] = &[
     (&[ROLES, BY_ROLE, WITH_EFFECT, DENY_WINS], false),
 ];
 
+/// All actions but `describe`, for which we decide by a rule of our own.
+const CASBINS_ACTIONS: [Action; 4] =
+    [Action::Produce, Action::Consume, Action::Admin, Action::Metrics];
+
 type Request = (&'static str, &'static str, Action);
 
 /// Two names and one action are frequent, so that rules meet and contradict each other.
@@ -44,7 +48,7 @@ fn name() -> impl Strategy<Value = &'static str> {
 }
 
 fn request() -> impl Strategy<Value = Request> {
-    (name(), name(), prop_oneof![Just(Action::Produce), select(&Action::ALL[..])])
+    (name(), name(), prop_oneof![Just(Action::Produce), select(&CASBINS_ACTIONS[..])])
 }
 
 fn enforcer(model: &str, lines: &[Vec<&str>]) -> Enforcer {
@@ -136,11 +140,11 @@ proptest! {
         // Each rule is asked about, too: as it is, and for another log.
         let matching = policy.iter().flat_map(|&(rule, _)| [rule, (rule.0, "other", rule.2)]);
         for (subject, log, action) in matching.chain(others) {
-            let decision = rules.decide(subject, log, action.into());
+            let decision = rules.decide(subject, log, action);
             let request = (subject, log, action);
             prop_assert_eq!(decision.allowed, casbin.allows(request), "{:?}", request);
             // This time a custom model's verdicts come from the cache.
-            prop_assert_eq!(rules.allows(subject, log, action.into()), decision.allowed);
+            prop_assert_eq!(rules.allows(subject, log, action), decision.allowed);
             if let Some(rule) = decision.rule.filter(|_| has_index) {
                 let object = if enforce(&casbin.plain, request) { log } else { ANY_LOG };
                 prop_assert_eq!(&rule.text, &format!("p, {subject}, {object}, {action}"));

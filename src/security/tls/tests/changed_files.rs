@@ -206,7 +206,9 @@ async fn changed_files_are_noticed_without_a_call() {
     let dir = TestDir::new();
     let ca = TestCa::new("ca");
     let server = dir.server(&ca.sign(&expired(server(HOST))), None);
-    let reloading = tokio::spawn(Arc::clone(&server).reload_every(Duration::from_millis(5)));
+    let reloaded = Arc::clone(&server);
+    let reload = move || reloaded.reload_if_changed();
+    let reloading = tokio::spawn(crate::security::reload_every(Duration::from_millis(5), reload));
     dir.identity("server", &ca.server());
     let changed = async {
         while server.not_after() < 2_000_000_000 {

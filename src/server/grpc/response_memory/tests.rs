@@ -14,7 +14,7 @@ use crate::server::grpc::services::calls;
 use crate::server::limits::large_logs::{LOG, LargeLogs, N_CURSORS, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 use crate::telemetry::Metrics;
-use crate::wire::extended;
+use crate::wire::v1;
 
 const CONSUME_BATCH: &str = "/log.v1.Log/ConsumeBatch";
 
@@ -64,23 +64,20 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
     let message = match method {
         "Consume" | "ConsumeStream" | "ConsumeBatch" => Vec::new(),
         "ReadFrames" => {
-            extended::ReadFramesRequest { log: log(), end_offset: 2000, ..Default::default() }
+            v1::ReadFramesRequest { log: log(), end_offset: 2000, ..Default::default() }
                 .encode_to_vec()
         }
-        "GetCatalog" => {
-            extended::GetCatalogRequest { only: log(), ..Default::default() }.encode_to_vec()
-        }
+        "GetCatalog" => v1::GetCatalogRequest { only: log(), ..Default::default() }.encode_to_vec(),
         "ListCursors" => {
-            extended::ListCursorsRequest { log: log(), ..Default::default() }.encode_to_vec()
+            v1::ListCursorsRequest { log: log(), ..Default::default() }.encode_to_vec()
         }
         "SetCursors" => {
-            let update = |number: usize| extended::CursorUpdate {
+            let update = |number: usize| v1::CursorUpdate {
                 log: log(),
                 cursor: number.to_string(),
                 ..Default::default()
             };
-            extended::SetCursorsRequest { cursors: (0..N_CURSORS).map(update).collect() }
-                .encode_to_vec()
+            v1::SetCursorsRequest { cursors: (0..N_CURSORS).map(update).collect() }.encode_to_vec()
         }
         "Produce"
         | "ProduceBatch"
@@ -167,7 +164,7 @@ async fn without_memory_no_response_is_large_and_only_reads_are_busy() {
 #[tokio::test]
 async fn stuck_readers_hold_up_no_other() {
     let server = Server::start().await;
-    let request = extended::ConsumeBatchRequest { offset: 1, ..Default::default() }.encode_to_vec();
+    let request = v1::ConsumeBatchRequest { offset: 1, ..Default::default() }.encode_to_vec();
     let mut stuck = Vec::new();
     for _ in 0..200 {
         let unread = server.call(CONSUME_BATCH, &request).await;
@@ -180,7 +177,7 @@ async fn stuck_readers_hold_up_no_other() {
 #[tokio::test]
 async fn tailing_readers_count_the_buffers_that_they_keep() {
     let server = Server::start().await;
-    let request = extended::ConsumeBatchRequest { offset: 1, follow: true, ..Default::default() };
+    let request = v1::ConsumeBatchRequest { offset: 1, follow: true, ..Default::default() };
     let mut open = Vec::new();
     let mut lengths = Vec::new();
     for _ in 0..100 {
@@ -194,8 +191,8 @@ async fn tailing_readers_count_the_buffers_that_they_keep() {
 #[tokio::test]
 async fn tailing_searches_count_their_filters() {
     let server = Server::start().await;
-    let filter = Some(extended::Filter { key: Some(vec![0; 60_000].into()), ..Default::default() });
-    let request = extended::ConsumeBatchRequest { follow: true, filter, ..Default::default() };
+    let filter = Some(v1::Filter { key: Some(vec![0; 60_000].into()), ..Default::default() });
+    let request = v1::ConsumeBatchRequest { follow: true, filter, ..Default::default() };
     let request = request.encode_to_vec();
     let mut open = Vec::new();
     while let (Some(_), rest) = server.call(CONSUME_BATCH, &request).await {

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 
 use super::respond;
 use crate::log::access::{AccessChange, AccessOutcome};
@@ -21,8 +22,8 @@ use crate::server::kafka::call::{Call, Client};
 use crate::server::kafka::decoded::DecodedRequest;
 use crate::server::kafka::watched::Watched;
 use crate::service::{
-    Backend, BucketAction, BucketStatus, Limits, LocalLogSet, LocalLogSetConfig, LogHandle,
-    LogRegistry, LogTable, Logs, Reply, Retention,
+    Backend, BucketAction, BucketStatus, Limits, LocalLogSet, LocalLogSetConfig, LogCopy,
+    LogRegistry, LogTable, Logs, Reply, Retention, ServiceError,
 };
 use crate::telemetry::Metrics;
 use crate::wire::kafka::api_key::ApiKey;
@@ -47,6 +48,14 @@ impl Backend for Counting {
 
     fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
         self.backend.ask_bucket(action)
+    }
+
+    fn unready(&self) -> Option<ServiceError> {
+        self.backend.unready()
+    }
+
+    fn wait_for_readiness(&self, is_ready: bool) -> BoxFuture<'_, ()> {
+        self.backend.wait_for_readiness(is_ready)
     }
 
     fn is_replicated(&self) -> bool {
@@ -77,7 +86,7 @@ impl Backend for Counting {
         self.backend.cached_catalog()
     }
 
-    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
+    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, Arc<dyn LogCopy>> {
         Arc::clone(&self.backend).log(name, id)
     }
 

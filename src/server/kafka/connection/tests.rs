@@ -280,7 +280,7 @@ async fn a_partition_is_looked_up_once_for_all_fetches() {
     }
     logs.push(call.partition(&call.topic_name(LOG), 0).await.expect("a log"));
     // Each lookup makes a new handle.
-    let is_first = logs.iter().map(|log| std::ptr::addr_eq(&raw const **log, &raw const *logs[0]));
+    let is_first = logs.iter().map(|log| Arc::ptr_eq(&log.copy, &logs[0].copy));
     assert_eq!(Vec::from_iter(is_first), [true, true, true, false]);
 }
 

@@ -40,11 +40,14 @@ impl Logs {
     }
 
     /// Starts the task, if the server has a bucket.
-    pub(crate) fn start_bucket(self) -> Option<BucketTask> {
+    pub(crate) fn start_bucket(&self) -> Option<BucketTask> {
         let served = Arc::clone(self.backend.table().bucket()?);
         let (sender, requests) = mpsc::channel(1);
         served.requests.set(sender).ok()?;
-        Some(BucketTask { task: tokio::spawn(run(self, Arc::clone(&served), requests)), served })
+        Some(BucketTask {
+            task: tokio::spawn(run(self.clone(), Arc::clone(&served), requests)),
+            served,
+        })
     }
 }
 

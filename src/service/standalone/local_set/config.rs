@@ -6,7 +6,6 @@ use crate::service::{LocalLogConfig, Packing, Retention};
 
 /// The limits of a [`LocalLogSet`](super::LocalLogSet).
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LocalLogSetConfig {
     /// The limits of the appends that wait, for all logs together.
     pub queue: LocalLogConfig,

@@ -23,7 +23,7 @@ use crate::log::{
     TopicAction, TopicChange,
 };
 use crate::service::LogRegistry;
-use crate::wire::extended;
+use crate::wire::v1;
 
 const DIR: &str = "/data";
 
@@ -157,6 +157,6 @@ async fn the_summary_of_one_log_says_why_its_packs_cannot_be_read() {
     let registry = LogRegistry::default();
     set.offer(&registry);
     let summary = registry.set().unwrap().describe(&name, None).await.unwrap();
-    let received = extended::LogSummary::from(summary).parse().unwrap();
+    let received = v1::LogSummary::from(summary).parse().unwrap();
     assert!(received.packs_error.unwrap().contains("Not a directory"));
 }

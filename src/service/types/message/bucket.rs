@@ -1,7 +1,7 @@
 //! Converts the status of a bucket to and from its protobuf message.
 
 use crate::text::bucket_status::BucketStatus;
-use crate::wire::extended;
+use crate::wire::v1;
 
 /// Both types have the same fields, so one list serves both directions.
 macro_rules! convert {
@@ -25,5 +25,5 @@ macro_rules! convert {
     };
 }
 
-convert!(BucketStatus => extended::BucketStatus);
-convert!(extended::BucketStatus => BucketStatus);
+convert!(BucketStatus => v1::BucketStatus);
+convert!(v1::BucketStatus => BucketStatus);

@@ -4,26 +4,24 @@ use crate::log::{
     BatchCodec, Cursor, CursorStatus, Definition, LogId, LogName, LogSettings, LogSummary, Offset,
     SettingKey, SizeLimitStatus, TopicSummary,
 };
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
-impl From<LogSettings> for extended::LogSettings {
-    fn from(settings: LogSettings) -> extended::LogSettings {
-        extended::LogSettings::from_numbers(|key| settings.number(key))
+impl From<LogSettings> for v1::LogSettings {
+    fn from(settings: LogSettings) -> v1::LogSettings {
+        v1::LogSettings::from_numbers(|key| settings.number(key))
     }
 }
 
-impl From<extended::LogSettings> for LogSettings {
-    fn from(settings: extended::LogSettings) -> LogSettings {
+impl From<v1::LogSettings> for LogSettings {
+    fn from(settings: v1::LogSettings) -> LogSettings {
         LogSettings::from_numbers(|key| settings.number(key))
     }
 }
 
-impl extended::LogSettings {
+impl v1::LogSettings {
     /// Unlike a conversion of [`LogSettings`], this keeps an explicit `compact: false`.
-    pub(crate) fn from_numbers(
-        number: impl Fn(SettingKey) -> Option<u64>,
-    ) -> extended::LogSettings {
-        extended::LogSettings {
+    pub(crate) fn from_numbers(number: impl Fn(SettingKey) -> Option<u64>) -> v1::LogSettings {
+        v1::LogSettings {
             retain_age_ms: number(SettingKey::RetainAge),
             retain_bytes: number(SettingKey::RetainBytes),
             segment_bytes: number(SettingKey::SegmentBytes),
@@ -52,64 +50,11 @@ impl extended::LogSettings {
     }
 }
 
-impl From<LogSettings> for v1::LogSettings {
-    fn from(settings: LogSettings) -> v1::LogSettings {
-        v1::LogSettings {
-            retain_age_ms: settings.number(SettingKey::RetainAge),
-            retain_bytes: settings.number(SettingKey::RetainBytes),
-            segment_bytes: settings.number(SettingKey::SegmentBytes),
-            max_record_bytes: settings.number(SettingKey::MaxRecordBytes),
-        }
-    }
-}
-
-impl From<v1::LogSettings> for LogSettings {
-    fn from(settings: v1::LogSettings) -> LogSettings {
-        let v1::LogSettings { retain_age_ms, retain_bytes, segment_bytes, max_record_bytes } =
-            settings;
-        let rest = extended::LogSettings::default();
-        extended::LogSettings {
-            retain_age_ms,
-            retain_bytes,
-            segment_bytes,
-            max_record_bytes,
-            ..rest
-        }
-        .into()
-    }
-}
-
 impl From<LogSummary> for v1::LogSummary {
     fn from(log: LogSummary) -> v1::LogSummary {
-        let settings = Some(log.settings.into());
-        let extended::LogSummary {
-            name,
-            log_id,
-            lowest_offset,
-            next_offset,
-            n_segments,
-            size_bytes,
-            problem,
-            ..
-        } = log.into();
-        v1::LogSummary {
-            name,
-            log_id,
-            settings,
-            lowest_offset,
-            next_offset,
-            n_segments,
-            size_bytes,
-            problem,
-        }
-    }
-}
-
-impl From<LogSummary> for extended::LogSummary {
-    fn from(log: LogSummary) -> extended::LogSummary {
         let is_first = log.name.partition_number() == 0;
         let compression_type = log.compression().kafka_type().filter(|_| is_first);
-        extended::LogSummary {
+        v1::LogSummary {
             compression_type: compression_type.map(str::to_owned),
             producer_codec: log.definition.producer_codec.map(|codec| codec.name().to_owned()),
             name: log.name.to_string(),
@@ -143,7 +88,7 @@ impl From<LogSummary> for extended::LogSummary {
     }
 }
 
-impl extended::LogSummary {
+impl v1::LogSummary {
     /// `None` if the name, the id or the replication factor isn't valid.
     pub(crate) fn parse(self) -> Option<LogSummary> {
         let n_replicas = self.replication_factor.map(u16::try_from).transpose().ok()?;
@@ -178,9 +123,9 @@ impl extended::LogSummary {
     }
 }
 
-impl From<TopicSummary> for extended::Topic {
-    fn from(topic: TopicSummary) -> extended::Topic {
-        extended::Topic {
+impl From<TopicSummary> for v1::Topic {
+    fn from(topic: TopicSummary) -> v1::Topic {
+        v1::Topic {
             name: topic.name.to_string(),
             partitions: topic.partitions().len() as u32,
             records: topic.n_records(),
@@ -190,20 +135,19 @@ impl From<TopicSummary> for extended::Topic {
     }
 }
 
-impl extended::Topic {
+impl v1::Topic {
     /// `None` if it has no logs, or a name or an id isn't valid.
     pub(crate) fn parse(self) -> Option<TopicSummary> {
         let name = LogName::new(&self.name).ok()?;
-        let logs =
-            self.logs.into_iter().map(extended::LogSummary::parse).collect::<Option<Vec<_>>>()?;
+        let logs = self.logs.into_iter().map(v1::LogSummary::parse).collect::<Option<Vec<_>>>()?;
         (!logs.is_empty()).then_some(TopicSummary { name, logs })
     }
 }
 
-impl From<CursorStatus> for extended::Cursor {
-    fn from(CursorStatus { cursor, lag }: CursorStatus) -> extended::Cursor {
+impl From<CursorStatus> for v1::Cursor {
+    fn from(CursorStatus { cursor, lag }: CursorStatus) -> v1::Cursor {
         let Cursor { name, offset, note, updated_us, hold, is_group, is_foreign } = cursor;
-        extended::Cursor {
+        v1::Cursor {
             name,
             offset: offset.0,
             note,
@@ -216,9 +160,9 @@ impl From<CursorStatus> for extended::Cursor {
     }
 }
 
-impl From<extended::Cursor> for CursorStatus {
-    fn from(cursor: extended::Cursor) -> CursorStatus {
-        let extended::Cursor { name, offset, note, updated_us, hold, lag, group, foreign } = cursor;
+impl From<v1::Cursor> for CursorStatus {
+    fn from(cursor: v1::Cursor) -> CursorStatus {
+        let v1::Cursor { name, offset, note, updated_us, hold, lag, group, foreign } = cursor;
         let offset = Offset(offset);
         CursorStatus {
             cursor: Cursor {
@@ -235,21 +179,6 @@ impl From<extended::Cursor> for CursorStatus {
     }
 }
 
-impl From<CursorStatus> for v1::Cursor {
-    fn from(status: CursorStatus) -> v1::Cursor {
-        let extended::Cursor { name, offset, note, updated_us, hold, lag, .. } = status.into();
-        v1::Cursor { name, offset, note, updated_us, hold, lag }
-    }
-}
-
-impl From<v1::Cursor> for CursorStatus {
-    fn from(cursor: v1::Cursor) -> CursorStatus {
-        let v1::Cursor { name, offset, note, updated_us, hold, lag } = cursor;
-        extended::Cursor { name, offset, note, updated_us, hold, lag, group: false, foreign: false }
-            .into()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -261,7 +190,7 @@ mod tests {
         let mut log = LogSummary { next: Offset(7), ..LogSummary::default() };
         assert_eq!(log.clone().with_packs(&PackStatus { purged_to: Offset(0), ..packs }), log);
         log.settings.compact = true;
-        let received = extended::LogSummary::from(log.with_packs(&packs)).parse().unwrap();
+        let received = v1::LogSummary::from(log.with_packs(&packs)).parse().unwrap();
         assert_eq!((received.clean_to, received.purged_to), (Offset(7), Offset(4)));
     }
 }

@@ -4,7 +4,7 @@ use crate::log::{
     GroupMember, GroupPartition, GroupProtocol, GroupReset, GroupStatus, GroupSummary, Offset,
     PartitionReset, TopicLag,
 };
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
 impl From<GroupSummary> for v1::GroupSummary {
     fn from(group: GroupSummary) -> v1::GroupSummary {
@@ -43,9 +43,10 @@ impl From<v1::GroupSummary> for GroupSummary {
 impl From<GroupStatus> for v1::Group {
     fn from(group: GroupStatus) -> v1::Group {
         let assigned = |(topic, partitions)| v1::AssignedTopic { topic, partitions };
-        let member = |GroupMember { id, instance, client_id, host, assignment, .. }| {
+        let member = |GroupMember { id, instance, client_id, host, assignment, protocol }| {
             let assignment = assignment.into_iter().map(assigned).collect();
-            v1::GroupMember { id, instance, client_id, host, assignment }
+            let protocol = protocol.name().to_owned();
+            v1::GroupMember { id, instance, client_id, host, assignment, protocol }
         };
         let partition = |partition: GroupPartition| v1::GroupPartition {
             lag: partition.lag(),
@@ -69,16 +70,12 @@ impl From<GroupStatus> for v1::Group {
 impl From<v1::Group> for GroupStatus {
     fn from(group: v1::Group) -> GroupStatus {
         let assigned = |v1::AssignedTopic { topic, partitions }| (topic, partitions);
-        let member = |v1::GroupMember { id, instance, client_id, host, assignment }| {
+        let member = |v1::GroupMember { id, instance, client_id, host, assignment, protocol }| {
             let assignment = assignment.into_iter().map(assigned).collect();
-            GroupMember {
-                id,
-                instance,
-                client_id,
-                host,
-                assignment,
-                protocol: GroupProtocol::Classic,
-            }
+            let is_consumer = protocol == GroupProtocol::Consumer.name();
+            let protocol =
+                if is_consumer { GroupProtocol::Consumer } else { GroupProtocol::Classic };
+            GroupMember { id, instance, client_id, host, assignment, protocol }
         };
         let partition = |partition: v1::GroupPartition| GroupPartition {
             topic: partition.topic,
@@ -95,35 +92,6 @@ impl From<v1::Group> for GroupStatus {
             members: group.members.into_iter().map(member).collect(),
             partitions: group.partitions.into_iter().map(partition).collect(),
         }
-    }
-}
-
-impl From<GroupStatus> for extended::Group {
-    fn from(group: GroupStatus) -> extended::Group {
-        let protocols =
-            Vec::from_iter(group.members.iter().map(|it| it.protocol.name().to_owned()));
-        let v1::Group { summary, members, partitions } = group.into();
-        let members = members.into_iter().zip(protocols).map(|(member, protocol)| {
-            let v1::GroupMember { id, instance, client_id, host, assignment } = member;
-            extended::GroupMember { id, instance, client_id, host, assignment, protocol }
-        });
-        extended::Group { summary, members: members.collect(), partitions }
-    }
-}
-
-impl From<extended::Group> for GroupStatus {
-    fn from(extended::Group { summary, members, partitions }: extended::Group) -> GroupStatus {
-        let members = members.into_iter().map(|member| {
-            let extended::GroupMember { id, instance, client_id, host, assignment, protocol } =
-                member;
-            let assignment = assignment.into_iter().map(|it| (it.topic, it.partitions)).collect();
-            let is_consumer = protocol == GroupProtocol::Consumer.name();
-            let protocol =
-                if is_consumer { GroupProtocol::Consumer } else { GroupProtocol::Classic };
-            GroupMember { id, instance, client_id, host, assignment, protocol }
-        });
-        let released = v1::Group { summary, members: Vec::new(), partitions };
-        GroupStatus { members: members.collect(), ..released.into() }
     }
 }
 

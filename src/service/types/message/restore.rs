@@ -4,7 +4,7 @@ use bytesize::ByteSize;
 
 use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
 use crate::log::{CatalogError, LogId, LogName, Offset, Successor};
-use crate::wire::{extended, v1};
+use crate::wire::v1;
 
 impl v1::RestoreRequest {
     pub(crate) fn of(logs: &[RestoredLog]) -> v1::RestoreRequest {
@@ -34,23 +34,22 @@ impl v1::RestoreRequest {
     }
 }
 
-impl extended::ReplaceTopicsRequest {
-    pub(crate) fn of(swap: &Swap) -> extended::ReplaceTopicsRequest {
+impl v1::ReplaceTopicsRequest {
+    pub(crate) fn of(swap: &Swap) -> v1::ReplaceTopicsRequest {
         let restored = v1::RestoreRequest::of(&swap.restored()).logs;
-        let logs = restored.into_iter().zip(&swap.successors).map(|(log, successor)| {
-            extended::ReplacingLog {
+        let logs =
+            restored.into_iter().zip(&swap.successors).map(|(log, successor)| v1::ReplacingLog {
                 log: Some(log),
                 first_live_offset: successor.first_live.0,
                 keeps_offsets: successor.keeps_offsets,
                 holes_end_offset: successor.holes_end.map(|end| end.0),
-            }
-        });
-        let live = swap.live.iter().map(|log| extended::ReplacedLog {
+            });
+        let live = swap.live.iter().map(|log| v1::ReplacedLog {
             entry: RestoredLog::encode_entry(&log.entry).into(),
             end_offset: log.end.0,
             last_tag: log.last_tag,
         });
-        extended::ReplaceTopicsRequest {
+        v1::ReplaceTopicsRequest {
             logs: logs.collect(),
             live: live.collect(),
             may_pause: swap.may_pause,
@@ -82,18 +81,18 @@ impl extended::ReplaceTopicsRequest {
     }
 }
 
-impl extended::CancelRestoreRequest {
-    pub(crate) fn of(topics: &[(LogName, Option<LogId>)]) -> extended::CancelRestoreRequest {
-        let message = |(topic, id): &(LogName, Option<LogId>)| extended::CancelledRestore {
+impl v1::CancelRestoreRequest {
+    pub(crate) fn of(topics: &[(LogName, Option<LogId>)]) -> v1::CancelRestoreRequest {
+        let message = |(topic, id): &(LogName, Option<LogId>)| v1::CancelledRestore {
             topic: topic.to_string(),
             log_id: id.map(|id| id.to_string()).unwrap_or_default(),
         };
-        extended::CancelRestoreRequest { topics: topics.iter().map(message).collect() }
+        v1::CancelRestoreRequest { topics: topics.iter().map(message).collect() }
     }
 
     pub(crate) fn parse(&self) -> Result<Vec<(LogName, Option<LogId>)>, CatalogError> {
         let mut topics = Vec::new();
-        for extended::CancelledRestore { topic, log_id } in &self.topics {
+        for v1::CancelledRestore { topic, log_id } in &self.topics {
             let id = LogId::parse(log_id);
             if id.is_none() && !log_id.is_empty() {
                 return Err(CatalogError::bad_restore("the id of a log can't be read"));

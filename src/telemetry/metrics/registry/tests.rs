@@ -71,7 +71,7 @@ async fn named_metrics_come_alone_and_visit_the_logs_only_if_needed() {
 fn a_connection_counts_until_it_is_dropped() {
     let metrics = Metrics::new();
     assert!(has(&metrics, "proglog_connections{protocol=\"http\"} 0"));
-    let connection = metrics.requests.connected(Protocol::Http);
+    let connection = metrics.requests.connections_of(Protocol::Http).connected();
     assert!(has(&metrics, "proglog_connections{protocol=\"http\"} 1"));
     assert!(has(&metrics, "proglog_connections{protocol=\"grpc\"} 0"));
     drop(connection);
@@ -81,10 +81,11 @@ fn a_connection_counts_until_it_is_dropped() {
 #[test]
 fn requests_with_different_labels_are_counted_apart() {
     let metrics = Metrics::new();
-    metrics.requests.answered(Protocol::Http, "GET /v1/log", "200");
-    metrics.requests.answered(Protocol::Http, "GET /v1/log", "200");
-    metrics.requests.answered(Protocol::Grpc, "unknown", "UNIMPLEMENTED");
-    metrics.requests.took(Protocol::Http, "GET /v1/log", Duration::from_millis(2));
+    let route = metrics.requests.of_route(("GET", "/v1/log"), "200");
+    route.answered("200");
+    route.answered("200");
+    metrics.requests.of(Protocol::Grpc, "unknown", "OK").answered("UNIMPLEMENTED");
+    route.took(Duration::from_millis(2));
     for line in [
         "proglog_requests_total{protocol=\"http\",method=\"GET /v1/log\",code=\"200\"} 2",
         "proglog_requests_total{protocol=\"grpc\",method=\"unknown\",code=\"UNIMPLEMENTED\"} 1",

@@ -10,12 +10,12 @@ mod memory;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use failing::Failing;
 use memory::Memory;
-use proglog::log::fs::FileSystem;
+use proglog::testing::private_methods::*;
+use proglog::testing::log::fs::FileSystem;
 use proglog::log::{Append, Appended, Log, LogConfig, LogError, NewRecord, Offset, SyncPolicy};
 use shuttle::thread;
 
@@ -99,25 +99,6 @@ fn nobody_waits_for_ever_for_queue_capacity() {
         let log = open(Memory::default(), LogConfig { max_waiting_bytes: 1, ..config() });
         join(appenders(&log, 4, 2));
         assert_eq!(log.next_offset(), Offset(4 * 2 * BATCH));
-    });
-}
-
-#[test]
-fn who_is_told_busy_has_appended_nothing() {
-    explore("busy", || {
-        let log = open(Memory::default(), LogConfig { max_waiting_bytes: 1, ..config() });
-        let n_appended = Arc::new(AtomicU64::new(0));
-        let trier = |_| {
-            let log = Arc::clone(&log);
-            let n_appended = Arc::clone(&n_appended);
-            thread::spawn(move || match log.try_append(&Append::new(&[NewRecord::new(b"value")])) {
-                Ok(_) => drop(n_appended.fetch_add(1, Ordering::SeqCst)),
-                Err(LogError::Busy { .. }) => {}
-                Err(error) => panic!("{error}"),
-            })
-        };
-        join((0..4).map(trier).collect());
-        assert_eq!(log.next_offset(), Offset(n_appended.load(Ordering::SeqCst)));
     });
 }
 

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use proglog::client::{Client, ClientConfig, ClientError, RecordsOptions};
 use proglog::log::{CursorUpdate, LogSettings, Offset};
 use proglog::service::{Batch, NewRecord};
+use proglog::testing::private_methods::*;
 
 use super::log_name;
 use super::{

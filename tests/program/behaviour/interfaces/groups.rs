@@ -1,7 +1,8 @@
 //! The calls about consumer groups, and their adapters.
 
-use proglog::log::{GroupReset, GroupStatus, ResetOptions, ResetTo};
-use proglog::wire::v1::{self, reset_group_offsets_request, reset_group_request::To};
+use proglog::testing::log::{GroupReset, GroupStatus, ResetOptions, ResetTo};
+use proglog::testing::private_methods::*;
+use proglog::testing::wire::v1::{self, reset_group_offsets_request, reset_group_request::To};
 use serde_json::{Value, json};
 use tonic::Request;
 

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use proglog::log::{CursorStatus, CursorUpdate, Expected, LogSettings};
-use proglog::wire::v1::logs_client::LogsClient;
-use proglog::wire::v1::{self, cursor_update};
+use proglog::testing::wire::v1::logs_client::LogsClient;
+use proglog::testing::wire::v1::{self, cursor_update};
 use prost::Message;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status, Streaming};
@@ -93,6 +93,7 @@ fn set_and_unset(Setting(name, value): Setting) -> (Option<v1::LogSettings>, Vec
         retain_bytes: of("retain_bytes"),
         segment_bytes: of("segment_bytes"),
         max_record_bytes: of("max_record_bytes"),
+        ..Default::default()
     });
     let unset = Vec::from_iter(value.is_none().then(|| name.to_owned()));
     (settings, unset)

@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use proglog::log::{CursorUpdate, LogSettings, Offset, ResetOptions, ResetTo};
+use proglog::testing::log::{CursorUpdate, LogSettings, Offset, ResetOptions, ResetTo};
 
 use crate::behaviour::case::{Case, Log, unused_name};
 use crate::behaviour::interfaces::Group;

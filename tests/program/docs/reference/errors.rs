@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proglog::testing::FakeLog;
-use proglog::wire::v1::log_client::LogClient;
-use proglog::wire::v1::{ProduceRequest, Record};
+use proglog::testing::wire::v1::log_client::LogClient;
+use proglog::testing::wire::v1::{ProduceRequest, Record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tonic_types::StatusExt;

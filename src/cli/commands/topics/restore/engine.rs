@@ -17,8 +17,7 @@ use crate::log::copies::restore::{RestoredLog, Swap};
 use crate::log::{
     FrameForm, Frames, GroupSummary, LogEntry, LogId, LogName, LogSummary, Offset, TopicSummary,
 };
-use crate::wire::extended::CheckRestoreResponse;
-use crate::wire::v1::RestoreChunk;
+use crate::wire::v1::{CheckRestoreResponse, RestoreChunk};
 
 pub(super) struct Progress<'a> {
     context: &'a Context,

@@ -222,15 +222,6 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     /// # Errors
     /// The errors of `pread`.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
-    /// Like [`StorageFile::read_at`], but only from memory: it never waits for the disk. The content of the file ends
-    /// at `end`. proglog doesn't call this method, which exists for programs that already implement it.
-    ///
-    /// # Errors
-    /// `WouldBlock` if the bytes aren't in memory; `Unsupported` if the file system can't tell.
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64, end: u64) -> io::Result<usize> {
-        let _ = (buffer, position, end);
-        Err(ErrorKind::Unsupported.into())
-    }
     /// Writes once. May write only some of the bytes.
     ///
     /// # Errors

@@ -32,7 +32,6 @@ impl LogError {
             LogError::GapTooWide { .. } => "gap_too_wide",
             // Command error `no_offsets_left`: The log has used its highest offset. Begin a new log.
             LogError::NoOffsetsLeft { .. } => "no_offsets_left",
-            LogError::Busy { .. } => "busy",
             LogError::Failed { .. } | LogError::StoreLost { .. } => "failed",
             // Command error `panicked`: A thread has panicked while it wrote to the log, which is a bug. Open the log
             // again.
@@ -114,7 +113,6 @@ impl LogError {
             }
             LogError::NoOffsetsLeft { next } => vec![("next", next.0)],
             LogError::DiskHangs { seconds } => vec![("seconds", *seconds)],
-            LogError::Busy { waiting_bytes } => vec![("waiting_bytes", *waiting_bytes)],
             LogError::Damaged { n_findings, .. } => vec![("findings", *n_findings)],
             LogError::Committed { offset, committed } => {
                 vec![("offset", offset.0), ("committed", committed.0)]

@@ -32,7 +32,6 @@ fn kind_of(error: &LogError) -> ErrorKind {
         | LogError::EmptyBatch
         | LogError::Config(_) => ErrorKind::InvalidInput,
         LogError::InUse { .. } => ErrorKind::ResourceBusy,
-        LogError::Busy { .. } => ErrorKind::WouldBlock,
         LogError::NotADirectory { .. } => ErrorKind::NotADirectory,
         _ => ErrorKind::Other,
     }

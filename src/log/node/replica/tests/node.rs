@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::history::{History, seen_in};
 use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
+use crate::log::for_tests::verify_on;
 use crate::log::node::replica::{EntryKind, Replica, ReplicaConfig, WalEntry, compress_round};
 use crate::log::node::wal::{Boundary, Entry, EntryId, Payload, StoredPayload};
-use crate::log::{LogConfig, LogError, Verdict, verify_on};
+use crate::log::{LogConfig, LogError, Verdict};
 
 pub(super) const IDS: (u64, u64) = (7, 70);
 

@@ -69,7 +69,7 @@ fn the_intact_entries_of_a_damaged_log_can_be_read() {
     assert_eq!(member.entries(1..100, u64::MAX).expect("those before it").len(), 3);
     assert_eq!(member.entries(4..5, u64::MAX).expect_err("damage").code(), "corrupt");
     assert_eq!(member.entries(7..100, u64::MAX).expect("those after it").len(), 3);
-    assert_eq!(member.records().next_offset(), Offset(18));
+    assert_eq!(member.records().stable_offset(), Offset(18));
 }
 
 #[test]
@@ -96,7 +96,10 @@ fn users_see_what_is_committed_in_a_log_that_lacks_an_entry() {
     drop(Journal::create(&raft_dir(&path), Boundary::default()).expect("a journal"));
     let member = MemberLog::open(&path, small()).expect("the member");
     assert_eq!(member.refusal().expect("a missing entry").code(), "entry_missing");
-    assert_eq!((member.committed(), member.records().next_offset()), (Some(id(11, 2)), Offset(19)));
+    assert_eq!(
+        (member.committed(), member.records().stable_offset()),
+        (Some(id(11, 2)), Offset(19))
+    );
 }
 
 #[test]
@@ -128,7 +131,7 @@ fn entries_that_were_being_truncated_are_gone_from_a_damaged_log_too() {
     assert_eq!(member.refusal().expect("damage").code(), "damaged");
     assert_eq!(member.last(), Some(id(6, 1)));
     member.commit(9).expect("a commit");
-    assert_eq!(member.records().next_offset(), Offset(12));
+    assert_eq!(member.records().stable_offset(), Offset(12));
 }
 
 #[test]
@@ -148,7 +151,7 @@ fn one_damaged_record_hides_few_entries_and_no_record() {
         flip_bit(&store, position + 12);
 
         let member = MemberLog::open(&path, small()).expect("the member");
-        assert_eq!(member.records().next_offset(), Offset(18), "record {damaged} is damaged");
+        assert_eq!(member.records().stable_offset(), Offset(18), "record {damaged} is damaged");
         if damaged == 17 {
             // Without the newest record nobody knows which entry is the last one.
             assert_eq!(member.last(), Some(id(0, 1)));

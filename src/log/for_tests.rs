@@ -1,0 +1,46 @@
+//! The private items of this module that `testing` offers to the project's tests.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::base::system::dir::LogDir;
+use super::base::system::fs::OsFileSystem;
+use super::checking::dump::{DumpedEntry, dump_numbered_index};
+use super::checking::dump_blocks::dump_blocks_of;
+use super::checking::repair::plan_in;
+use super::checking::repair_plan::Plan;
+use super::{LogError, Offset};
+
+pub use super::base::format::record::TYPE_LOST;
+pub use super::base::system::fs;
+pub use super::base::types::DEFAULT_MAX_RECORD_BYTES;
+pub use super::catalog::{GroupReset, GroupStatus, ResetOptions, ResetTo};
+pub use super::checking::dump::EntryState;
+pub use super::checking::dump_blocks::DumpedBlock;
+pub use super::checking::repair::repair_on;
+pub use super::checking::verify::verify_on;
+pub use super::node::wal as member;
+
+/// Calls `on_entry` for each entry of all segments, or of the one with base offset `only`.
+pub fn dump_index(
+    dir: &Path,
+    only: Option<Offset>,
+    on_entry: &mut dyn FnMut(DumpedEntry) -> ControlFlow<()>,
+) -> Result<(), LogError> {
+    dump_numbered_index(dir, only, &(0..u64::MAX), &mut |entry, _| on_entry(entry)).map(drop)
+}
+
+/// Calls `on_block` for each block of all packs, or of the one with base offset `only`.
+pub fn dump_blocks(
+    dir: &Path,
+    only: Option<Offset>,
+    on_block: &mut dyn FnMut(DumpedBlock) -> ControlFlow<()>,
+) -> Result<(), LogError> {
+    dump_blocks_of(dir, only, &(0..u64::MAX), on_block)
+}
+
+/// Plans a repair, and changes nothing.
+pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
+    Ok(plan_in(LogDir::open(Arc::new(OsFileSystem), dir)?, None)?.0)
+}

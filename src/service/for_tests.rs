@@ -1,0 +1,17 @@
+//! The private items of this module that `testing` offers to the project's tests.
+
+pub use super::appends::queue::LocalLogConfig;
+pub use super::disk::{DiskUse, DiskWatch, Watermarks};
+pub use super::error::ServiceError;
+pub use super::logs::handle::LogHandle;
+pub use super::logs::packer::Packing;
+pub use super::logs::registry::LogRegistry;
+pub use super::meter::observer;
+pub use super::producer::Producer;
+pub use super::standalone::local_set::{LocalLogSet, LocalLogSetConfig};
+pub use super::types::chunk::ScanLimits;
+pub use super::types::cluster::{ClusterChange, ServerInfo, ServerRole};
+pub use super::types::pending::{AppendAnswer, PendingAppend, Receipt};
+pub use super::types::progress::ProgressNote;
+pub use crate::log::RecoveryProgress;
+pub use crate::retention::Retention;
