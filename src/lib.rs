@@ -74,6 +74,7 @@ pub mod client;
 mod cluster;
 #[cfg(feature = "program")]
 mod decoding;
+mod error;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[path = "../fuzz/properties/mod.rs"]
 mod fuzzing;

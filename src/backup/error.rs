@@ -3,19 +3,19 @@
 #[cfg(feature = "program")]
 pub(super) mod kafka;
 
-use std::borrow::Cow;
 use std::ops::Range;
 use std::path::PathBuf;
 
 use serde_json::{Map, Value};
 use thiserror::Error;
 
-#[cfg(feature = "program")]
 use self::kafka::KafkaCopyError;
 #[cfg(feature = "program")]
 use crate::client::kafka::KafkaError;
+use crate::error::ErrorClass;
+#[cfg(feature = "program")]
+use crate::error::StableCode;
 use crate::log::{LogError, LogName, Offset};
-use crate::text::error_class::ErrorClass;
 use crate::text::words::{counted, offset_range, quoted};
 
 /// A failure of a backup or a restore. A field `backup` is the path of the destination.
@@ -211,7 +211,7 @@ impl Lack {
 #[error("{message}")]
 pub(crate) struct SourceError {
     pub(crate) class: ErrorClass,
-    pub(crate) code: Cow<'static, str>,
+    pub(crate) code: StableCode,
     pub(crate) message: String,
     pub(crate) hint: Option<String>,
     /// The values in the message, for programs.
@@ -226,66 +226,56 @@ impl From<KafkaError> for BackupError {
 }
 
 impl BackupError {
-    /// The class of the error, and the code by which programs know it.
-    pub(crate) fn class_and_code(&self) -> (ErrorClass, &str) {
+    /// The code by which programs know the error.
+    pub(crate) fn code(&self) -> StableCode {
         match self {
-            // Command error `interrupted`: A signal has stopped the command. The message says how far it had come.
-            BackupError::Stopped => (ErrorClass::Interrupted, "interrupted"),
-            BackupError::Source(error) => (error.class, &error.code),
-            BackupError::Destination { error, .. } => (ErrorClass::of(error), error.code()),
+            BackupError::Stopped => StableCode::Interrupted,
+            BackupError::Source(error) => error.code.clone(),
+            BackupError::Destination { error, .. } => error.stable_code(),
             #[cfg(feature = "program")]
-            BackupError::Kafka(error) => error.class_and_code(),
+            BackupError::Kafka(error) => error.code(),
             BackupError::NothingPermitted | BackupError::Unlisted { .. } => {
-                (ErrorClass::Failed, "permission_denied")
+                StableCode::PermissionDenied
             }
-            // Command error `promoted`: The directory was promoted, so no backup can continue it. Once it has changed,
-            // it can't be promoted again either.
-            BackupError::Promoted { .. } => (ErrorClass::Precondition, "promoted"),
-            // Command error `usage`: The command line or a variable is wrong. Nothing was done.
-            BackupError::AllExcluded => (ErrorClass::Usage, "usage"),
-            // Command error `backup_mismatch`: The backup and the source or the live topic have different histories, so
-            // nothing was mixed. The hint names the way on.
+            BackupError::Promoted { .. } => StableCode::Promoted,
+            BackupError::AllExcluded => StableCode::Usage,
             BackupError::BackupOfKafka { .. }
             | BackupError::DirectoryOfServer { .. }
             | BackupError::OtherServersAccess { .. }
             | BackupError::Mismatch { .. }
-            | BackupError::NothingInCommon { .. } => (ErrorClass::Precondition, "backup_mismatch"),
-            // Command error `backup_gap`: The source has removed records or delete markers that the backup lacks. Begin
-            // a new backup, or add `--accept-loss`.
+            | BackupError::NothingInCommon { .. } => StableCode::BackupMismatch,
             BackupError::Gap { .. }
             | BackupError::MissedDeletes { .. }
-            | BackupError::LostEnd { .. } => (ErrorClass::NotInLog, "backup_gap"),
-            // Command error `incomplete_copy`: A backup, a restore or a promotion is unfinished or lacks records, or
-            // the source removes records as fast as they are copied. Follow the hint, which is usually to run the
-            // command again.
+            | BackupError::LostEnd { .. } => StableCode::BackupGap,
             BackupError::Overtaken { .. }
             | BackupError::Outpaced { .. }
             | BackupError::PassedCursor { .. }
             | BackupError::MissingKeys { .. }
-            | BackupError::LeftUnfinished { .. } => (ErrorClass::Damaged, "incomplete_copy"),
-            // Command error `backup_lacks_records`: The backup has lost records, or begins later than its source. Keep
-            // it, and begin a new one. A restore from it needs `--accept-loss`.
-            BackupError::LacksRecords { .. } => (ErrorClass::Damaged, "backup_lacks_records"),
-            // Command error `source_lacks_records`: The source has lost its first records, so the new backup lacks
-            // them. Keep your older backups, and follow the hint.
-            BackupError::SourceLacksRecords { .. } => (ErrorClass::Damaged, "source_lacks_records"),
-            BackupError::MissingFiles { .. } => (ErrorClass::Damaged, "corrupt"),
+            | BackupError::LeftUnfinished { .. } => StableCode::IncompleteCopy,
+            BackupError::LacksRecords { .. } => StableCode::BackupLacksRecords,
+            BackupError::SourceLacksRecords { .. } => StableCode::SourceLacksRecords,
+            BackupError::MissingFiles { .. } => StableCode::Corrupt,
             BackupError::InLog { cause, .. }
             | BackupError::LostOutcomes { cause }
             | BackupError::LostLog { cause }
             | BackupError::LostCatalog { cause }
             | BackupError::InSetAside { cause, .. }
             | BackupError::OutsideOfCut { cause }
-            | BackupError::InManyPartitions { cause, .. } => cause.class_and_code(),
+            | BackupError::InManyPartitions { cause, .. } => cause.code(),
         }
     }
 
     pub(crate) fn class(&self) -> ErrorClass {
-        self.class_and_code().0
-    }
-
-    pub(crate) fn code(&self) -> &str {
-        self.class_and_code().1
+        match self {
+            BackupError::Source(error) => error.class,
+            BackupError::Destination { error, .. } => error.class(),
+            // The name comes from Kafka, and not from the command line.
+            #[cfg(feature = "program")]
+            BackupError::Kafka(error) if error.code() == StableCode::BadTopicName => {
+                ErrorClass::Failed
+            }
+            _ => self.inner().map_or(self.code().row().class, BackupError::class),
+        }
     }
 
     /// The log that has failed, if the error says so.
@@ -339,19 +329,20 @@ impl BackupError {
     pub(super) fn is_of_one_log(&self) -> bool {
         match self.class() {
             ErrorClass::Damaged | ErrorClass::NotInLog => true,
-            ErrorClass::Precondition => self.code() != "upgrade_needed",
-            _ => ["io", "no_such_log", "permission_denied"].contains(&self.code()),
+            ErrorClass::Precondition => self.code() != StableCode::UpgradeNeeded,
+            _ => [StableCode::Io, StableCode::NoSuchLog, StableCode::PermissionDenied]
+                .contains(&self.code()),
         }
     }
 
     /// Whether the backup can't be continued from this source, because the two have different histories.
     pub(super) fn is_mismatch(&self) -> bool {
-        self.code() == "backup_mismatch"
+        self.code() == StableCode::BackupMismatch
     }
 
     /// Whether the source no longer has a requested record on its disk.
     pub(super) fn is_removed_record(&self) -> bool {
-        ["offset_out_of_range", "evicted"].contains(&self.code())
+        [StableCode::OffsetOutOfRange, StableCode::Evicted].contains(&self.code())
     }
 
     pub(super) fn has_lost_outcomes(&self) -> bool {

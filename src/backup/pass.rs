@@ -32,10 +32,10 @@ use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
 use super::session::{Options, Session, open_backup};
 use super::source::{self, Bounds, Cut, Listing, Source};
+use crate::error::ErrorClass;
 use crate::locks::Mutex;
 use crate::log::copies::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset};
-use crate::text::error_class::ErrorClass;
 use crate::text::time::now_us;
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.

@@ -8,12 +8,12 @@ use serde_json::json;
 use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::Outcome;
+use crate::error::ErrorClass;
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::fs::OsFileSystem;
 use crate::log::{Catalog, Cursor, LogEntry, LogError, LogName, Offset};
-use crate::text::error_class::ErrorClass;
 use crate::text::time::display_time;
 use crate::text::words::{named, quoted};
 

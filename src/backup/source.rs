@@ -5,6 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::error::BackupError;
+use crate::error::ErrorClass;
+use crate::error::StableCode;
 use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::cut::{Decided, StableOffsets};
 use crate::log::copies::backup::kept_ids::KeptIds;
@@ -13,7 +15,6 @@ use crate::log::{
     Baselines, CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, LogReader,
     MissingFiles, Offset,
 };
-use crate::text::error_class::ErrorClass;
 
 /// A directory or a server. A `LogEntry` stands for the log with its id, never for one that was created in its place.
 pub(crate) trait Source: Sync {
@@ -181,7 +182,7 @@ pub(super) struct Listing {
 pub(super) fn listing(source: &dyn Source, only: Option<&LogName>) -> Result<Listing, BackupError> {
     source.check_complete()?;
     let listing = match source.list(only) {
-        Err(cause) if cause.code() == "catalog_damaged" => {
+        Err(cause) if cause.code() == StableCode::CatalogDamaged => {
             let Some(mut logs) = source.list_from_memory() else { return Err(cause) };
             logs.retain(|log| only.is_none_or(|only| only.covers(&log.name)));
             let cause = Box::new(cause);
@@ -201,6 +202,8 @@ pub(super) fn has_deleted(source: &dyn Source, log: &LogEntry) -> bool {
     match source.check_complete().and_then(|()| source.id_of(&log.name)) {
         Ok(id) => id != log.id,
         // A missing directory has the same code, but another class.
-        Err(error) => error.class_and_code() == (ErrorClass::Precondition, "no_such_log"),
+        Err(error) => {
+            error.class() == ErrorClass::Precondition && error.code() == StableCode::NoSuchLog
+        }
     }
 }

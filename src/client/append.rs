@@ -11,6 +11,7 @@ use super::attempt::AttemptFailure;
 use super::backoff::Backoff;
 use super::connection::Connection;
 use super::{Client, ClientError, RecordsOptions};
+use crate::error::StableCode;
 use crate::log::{Header, Reserved};
 use crate::service::{Appended, Batch, NewRecord, Offset, Record};
 use crate::wire::v1;
@@ -116,8 +117,10 @@ impl<'a> BatchSend<'a> {
     fn restarts(&mut self, failed: &AttemptFailure) -> bool {
         let AttemptFailure::Rejected(rejection) = failed else { return false };
         // A log that is restored, or loses unsynced records, expects an earlier sequence.
-        let is_of_producer =
-            matches!(&*rejection.code, "producer_unknown" | "sequence_out_of_order");
+        let is_of_producer = matches!(
+            rejection.stable_code(),
+            StableCode::ProducerUnknown | StableCode::SequenceOutOfOrder
+        );
         let is_safe = self.indeterminate.is_none() || self.expected.is_some();
         if !is_of_producer || !is_safe || self.n_restarts == MAX_RESTARTS {
             return false;
@@ -152,7 +155,7 @@ impl<'a> BatchSend<'a> {
         if self.restarts(&failed) {
             return Ok(None);
         }
-        if failed.code() == Some("offset_mismatch") && self.indeterminate.is_some() {
+        if failed.code() == Some(StableCode::OffsetMismatch) && self.indeterminate.is_some() {
             return self.reconcile(failed).await;
         }
         if failed.is_indeterminate() {

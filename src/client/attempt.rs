@@ -7,7 +7,7 @@ use tonic::{Code, ConnectError, Status};
 use tonic_types::{ErrorInfo, StatusExt};
 
 use super::{ClientError, Refusal};
-use crate::service::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
+use crate::error::StableCode;
 use crate::wire::status::DOMAIN;
 
 /// Why one attempt failed.
@@ -52,8 +52,12 @@ impl AttemptFailure {
     }
 
     /// The server's code of the error, if it has responded.
-    pub(super) fn code(&self) -> Option<&str> {
-        if let AttemptFailure::Rejected(rejection) = self { Some(&rejection.code) } else { None }
+    pub(super) fn code(&self) -> Option<StableCode> {
+        if let AttemptFailure::Rejected(rejection) = self {
+            Some(rejection.stable_code())
+        } else {
+            None
+        }
     }
 
     /// Whether the call may have taken effect.
@@ -62,7 +66,9 @@ impl AttemptFailure {
             AttemptFailure::ConnectionLost(_)
             | AttemptFailure::TimedOut(_)
             | AttemptFailure::Indeterminate(_) => true,
-            AttemptFailure::Rejected(rejection) => rejection.code == ANSWER_LOST,
+            AttemptFailure::Rejected(rejection) => {
+                rejection.stable_code() == StableCode::AnswerLost
+            }
             AttemptFailure::Unsent(_) | AttemptFailure::Protocol(_) => false,
         }
     }
@@ -72,7 +78,7 @@ impl AttemptFailure {
         match self {
             // Only idempotent calls get here after a lost response.
             AttemptFailure::Rejected(rejection) => {
-                rejection.retry_after.is_some() || rejection.code == ANSWER_LOST
+                rejection.retry_after.is_some() || rejection.stable_code() == StableCode::AnswerLost
             }
             AttemptFailure::Unsent(_)
             | AttemptFailure::ConnectionLost(_)
@@ -99,7 +105,9 @@ impl AttemptFailure {
     /// an operator intervenes.
     pub(super) fn needs_another_connection(&self) -> bool {
         match self {
-            AttemptFailure::Rejected(rejection) => rejection.code == TAKES_NO_PART,
+            AttemptFailure::Rejected(rejection) => {
+                rejection.stable_code() == StableCode::TakesNoPart
+            }
             AttemptFailure::Unsent(_) => true,
             _ => false,
         }
@@ -128,8 +136,13 @@ impl AttemptFailure {
 /// Whether an error code means that one node can't serve calls, while others might.
 pub(super) fn is_node_unavailable(code: &str) -> bool {
     matches!(
-        code,
-        "starting" | "closed" | "catching_up" | "access_unconfirmed" | NO_LEADER | TAKES_NO_PART
+        StableCode::named(code),
+        StableCode::Starting
+            | StableCode::Closed
+            | StableCode::CatchingUp
+            | StableCode::AccessUnconfirmed
+            | StableCode::NoLeader
+            | StableCode::TakesNoPart
     )
 }
 
@@ -157,13 +170,14 @@ fn rejection(status: &Status, info: ErrorInfo) -> Refusal {
         message: status.message().to_owned(),
         hint,
         numbers,
+        resource: status.get_details_resource_info().map(|resource| resource.resource_name),
         retry_after: status.get_details_retry_info().and_then(|retry| retry.retry_delay),
     }
 }
 
 fn message_too_large(status: &Status) -> Refusal {
     Refusal {
-        code: "batch_too_large".to_owned(),
+        code: StableCode::BatchTooLarge.to_string(),
         message: format!("the message exceeds the server's size limit: {}", status.message()),
         hint: "append the batch in parts".to_owned(),
         ..Refusal::default()
@@ -173,7 +187,7 @@ fn message_too_large(status: &Status) -> Refusal {
 fn missing_method(status: &Status) -> Refusal {
     let cause = if status.message().is_empty() { "it is unimplemented" } else { status.message() };
     Refusal {
-        code: UPGRADE_NEEDED.to_owned(),
+        code: StableCode::UpgradeNeeded.to_string(),
         message: format!("the server lacks a gRPC method that this client needs: {cause}"),
         hint: "upgrade the server to this client's version. If it has that version, check that the address is that \
                of its gRPC interface, and that any proxy passes all services of `log.v1`"

@@ -5,6 +5,7 @@ use tonic::{Response, Status};
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
+use crate::error::StableCode;
 use crate::log::{CursorStatus, CursorUpdate, Expected, LogEntry, Offset};
 use crate::wire::codec::MAX_CURSORS;
 use crate::wire::v1::{self, cursor_update};
@@ -24,7 +25,7 @@ impl Client {
     /// The errors of [`Client::cursors`].
     pub async fn cursor(&self, name: &str) -> Result<Option<CursorStatus>, ClientError> {
         match self.list_cursors(name).await {
-            Err(error) if error.code() == "no_such_cursor" => Ok(None),
+            Err(error) if error.stable_code() == StableCode::NoSuchCursor => Ok(None),
             listed => Ok(listed?.into_iter().find(|status| status.cursor.name == name)),
         }
     }
@@ -91,7 +92,9 @@ impl Client {
                 v1::DeleteCursorRequest { log, log_id, cursor: name.to_owned(), expected_offset };
             connection.logs.delete_cursor(request).await
         };
-        self.change(call, |refusal| refusal.code == "no_such_cursor").await.map(drop)
+        self.change(call, |refusal| refusal.stable_code() == StableCode::NoSuchCursor)
+            .await
+            .map(drop)
     }
 }
 
@@ -114,5 +117,6 @@ async fn send_updates(
 
 /// Whether a rejection says that the cursor is already where the update would move it.
 fn is_there(refusal: &Refusal, update: &CursorUpdate) -> bool {
-    refusal.code == "cursor_mismatch" && refusal.number("actual") == Some(update.offset.0)
+    refusal.stable_code() == StableCode::CursorMismatch
+        && refusal.number("actual") == Some(update.offset.0)
 }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::service::{ANSWER_LOST, Offset};
+use crate::error::StableCode;
+use crate::service::{Offset, ServiceError};
 
 /// Any failure of a [`Client`](super::Client).
 #[derive(Clone, Debug, Error)]
@@ -91,11 +92,30 @@ pub struct Refusal {
     pub hint: String,
     /// The numbers in the message, such as `lowest` and `next`.
     pub numbers: Vec<(String, u64)>,
+    /// The name of the log, topic, cursor or group that the error is about, if the server has sent it.
+    pub resource: Option<String>,
     /// The delay after which a retry may succeed. If it is set, nothing was appended.
     pub retry_after: Option<Duration>,
 }
 
 impl Refusal {
+    /// Reports an error that the client has found as a server would.
+    pub(crate) fn of(error: &ServiceError) -> Refusal {
+        let parts = error.parts();
+        Refusal {
+            code: error.code.to_string(),
+            message: parts.message.clone(),
+            hint: parts.hint.to_string(),
+            numbers: parts.numbers.clone(),
+            resource: parts.resource.clone(),
+            retry_after: None,
+        }
+    }
+
+    pub(crate) fn stable_code(&self) -> StableCode {
+        StableCode::named(&self.code)
+    }
+
     /// Returns the number of this name, if the message has one.
     #[must_use]
     pub fn number(&self, name: &str) -> Option<u64> {
@@ -104,7 +124,7 @@ impl Refusal {
 
     /// Whether a consumer is in the way of a change. It may have come only after an earlier attempt had succeeded.
     pub(super) fn is_conflict(&self) -> bool {
-        matches!(&*self.code, "cursor_mismatch" | "group_active")
+        matches!(self.stable_code(), StableCode::CursorMismatch | StableCode::GroupActive)
     }
 }
 
@@ -112,7 +132,7 @@ impl ClientError {
     /// The error for a change whose response was lost, if what its retry has `found` doesn't tell the outcome.
     pub(super) fn after_lost_response(found: &str) -> ClientError {
         ClientError::Refused(Box::new(Refusal {
-            code: ANSWER_LOST.to_owned(),
+            code: StableCode::AnswerLost.to_string(),
             message: format!(
                 "a response was lost, so it is unknown whether the change was made. The retry has found: {found}"
             ),
@@ -127,25 +147,20 @@ impl ClientError {
     pub fn code(&self) -> &str {
         match self {
             ClientError::Refused(refusal) => &refusal.code,
-            // Command error `unavailable`: The server can't be reached. Check its address, and whether it needs TLS or
-            // a client certificate.
-            ClientError::Unavailable { .. } => "unavailable",
-            // Command error `deadline`: The server hasn't responded in time. Check its load, or allow more time.
-            ClientError::Deadline { .. } => "deadline",
-            // Command error `outcome_unknown`: The connection was lost after the request was sent, so it may have
-            // succeeded. Look at the log before you repeat it.
-            ClientError::OutcomeUnknown { .. } => "outcome_unknown",
-            // Command error `not_sent`: These records weren't sent, because an earlier append has failed. Append them
-            // again.
-            ClientError::NotSent { .. } => "not_sent",
-            // Command error `protocol`: The server's response can't be understood. Check that the address is that of
-            // the right interface.
-            ClientError::Protocol { .. } => "protocol",
-            // Command error `insecure_token`: A password or a token would be sent to another machine without TLS. Add
-            // `--tls-ca`.
-            ClientError::InsecureToken { .. } => "insecure_token",
-            // Command error `bad_address`: A server's address isn't of the form `HOST:PORT`.
-            ClientError::BadAddress { .. } => "bad_address",
+            _ => self.stable_code().row().name,
+        }
+    }
+
+    pub(crate) fn stable_code(&self) -> StableCode {
+        match self {
+            ClientError::Refused(refusal) => refusal.stable_code(),
+            ClientError::Unavailable { .. } => StableCode::Unavailable,
+            ClientError::Deadline { .. } => StableCode::Deadline,
+            ClientError::OutcomeUnknown { .. } => StableCode::OutcomeUnknown,
+            ClientError::NotSent { .. } => StableCode::NotSent,
+            ClientError::Protocol { .. } => StableCode::Protocol,
+            ClientError::InsecureToken { .. } => StableCode::InsecureToken,
+            ClientError::BadAddress { .. } => StableCode::BadAddress,
         }
     }
 
@@ -154,22 +169,7 @@ impl ClientError {
     pub fn hint(&self) -> &str {
         match self {
             ClientError::Refused(refusal) => &refusal.hint,
-            ClientError::Unavailable { .. } => {
-                "check that the server runs and listens there for gRPC, and whether it requires TLS, \
-                 or a client certificate (--client-cert on the command line)"
-            }
-            ClientError::Deadline { .. } => "check the server's load, or allow more time",
-            ClientError::OutcomeUnknown { .. } => {
-                "read the end of the log before appending again; an append with an expected offset is safe to retry"
-            }
-            ClientError::NotSent { .. } => "fix the earlier failure, then append the rest again",
-            ClientError::Protocol { .. } => {
-                "check that the address is that of proglog's gRPC interface"
-            }
-            ClientError::InsecureToken { .. } => {
-                "give the CA of the server's certificate, with --tls-ca on the command line"
-            }
-            ClientError::BadAddress { .. } => "such as localhost:8400",
+            _ => self.stable_code().row().hint,
         }
     }
 }

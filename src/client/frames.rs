@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::connection::Connection;
 use super::{Client, ClientError};
+use crate::error::StableCode;
 use crate::log::{FrameForm, Frames, Offset};
 use crate::wire::v1;
 
@@ -19,7 +20,12 @@ impl Client {
         form: FrameForm,
     ) -> Result<Frames, ClientError> {
         let error = match self.read_frames(range.clone(), form).await {
-            Err(error) if ["corrupt", "damaged", "io"].contains(&error.code()) => error,
+            Err(error)
+                if [StableCode::Corrupt, StableCode::Damaged, StableCode::Io]
+                    .contains(&error.stable_code()) =>
+            {
+                error
+            }
             result => return result,
         };
         for node in self.each_node() {

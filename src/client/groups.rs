@@ -2,6 +2,7 @@
 
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
+use crate::error::StableCode;
 use crate::log::{GroupReset, GroupStatus, GroupSummary, LogName, ResetOptions, ResetTo};
 use crate::wire::v1::{self, reset_group_offsets_request::To};
 
@@ -85,7 +86,10 @@ impl Client {
             let request = v1::DeleteGroupRequest { group: name.to_owned(), force };
             connection.logs.delete_group(request).await
         };
-        self.unbound().change(call, |refusal| refusal.code == "no_such_group").await.map(drop)
+        self.unbound()
+            .change(call, |refusal| refusal.stable_code() == StableCode::NoSuchGroup)
+            .await
+            .map(drop)
     }
 
     /// Deletes a group's offsets in one topic, atomically. Its members may go on consuming other topics. With `force`,
@@ -105,8 +109,9 @@ impl Client {
             let request = v1::DeleteGroupOffsetsRequest { group, topic: topic.to_string(), force };
             connection.logs.delete_group_offsets(request).await
         };
-        let is_gone =
-            |refusal: &Refusal| matches!(&*refusal.code, "no_such_group" | "no_such_offset");
+        let is_gone = |refusal: &Refusal| {
+            matches!(refusal.stable_code(), StableCode::NoSuchGroup | StableCode::NoSuchOffset)
+        };
         self.unbound().change(call, is_gone).await.map(drop)
     }
 }

@@ -3,6 +3,7 @@
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
+use crate::error::StableCode;
 use crate::log::{LogName, LogSettings, LogSummary, Offset, SettingsChange};
 use crate::wire::v1;
 
@@ -24,8 +25,10 @@ impl Client {
             let request = request.clone();
             async move { connection.logs.create_log(request).await }
         };
-        let Some(created) =
-            self.unbound().change(call, |refusal| refusal.code == "log_exists").await?
+        let Some(created) = self
+            .unbound()
+            .change(call, |refusal| refusal.stable_code() == StableCode::LogExists)
+            .await?
         else {
             let log = self.describe_log(name).await?;
             if !is_as_created(&log, settings) {
@@ -66,7 +69,9 @@ impl Client {
             let (log, log_id) = connection.log_and_id();
             connection.logs.delete_log(v1::DeleteLogRequest { log, log_id }).await
         };
-        let is_gone = |refusal: &Refusal| matches!(&*refusal.code, "no_such_log" | "log_replaced");
+        let is_gone = |refusal: &Refusal| {
+            matches!(refusal.stable_code(), StableCode::NoSuchLog | StableCode::LogReplaced)
+        };
         self.log(name).change(call, is_gone).await.map(drop)
     }
 

@@ -4,6 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::Refusal;
 use super::attempt::AttemptFailure;
+use crate::error::StableCode;
 use crate::service::{Offset, Record};
 
 /// Tells one record from another at the same offset.
@@ -41,11 +42,11 @@ pub(super) fn log_replaced(address: &str, last: Offset, next: Option<u64>) -> At
     numbers.extend(next.map(|next| ("next".to_owned(), next)));
     numbers.sort();
     AttemptFailure::Rejected(Refusal {
-        code: "log_replaced".to_owned(),
+        code: StableCode::LogReplaced.to_string(),
         message: format!("{address} has another log by now, or lost its newest records: {what}"),
         hint: "check what the log holds now, then read again from the offset that you need"
             .to_owned(),
         numbers,
-        retry_after: None,
+        ..Refusal::default()
     })
 }

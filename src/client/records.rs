@@ -10,6 +10,7 @@ use super::backoff::Backoff;
 use super::connection::Connection;
 use super::record_fingerprint::{RecordFingerprint, log_replaced};
 use super::{Client, ClientError};
+use crate::error::StableCode;
 use crate::records::filter::RecordFilter;
 use crate::service::{Chunk, Header, Missing, Offset, Record};
 use crate::wire::v1;
@@ -202,7 +203,9 @@ impl Records {
         match self.client.attempt_on(connection, call).await {
             Ok(response) => Ok(response.record.map(|record| RecordFingerprint::of(&record.into()))),
             // The record was read before, so it was committed. Only a restore can have aborted it.
-            Err(failed) if failed.code() == Some("aborted") && self.last_record.is_some() => {
+            Err(failed)
+                if failed.code() == Some(StableCode::Aborted) && self.last_record.is_some() =>
+            {
                 Err(log_replaced(self.client.address(), offset, None))
             }
             Err(AttemptFailure::Rejected(rejection)) if rejection.retry_after.is_none() => Ok(None),
@@ -219,7 +222,8 @@ impl Records {
         };
         match rejection.number("next") {
             Some(next)
-                if rejection.code == "offset_out_of_range" && next <= last_record.offset.0 =>
+                if rejection.stable_code() == StableCode::OffsetOutOfRange
+                    && next <= last_record.offset.0 =>
             {
                 log_replaced(self.client.address(), last_record.offset, Some(next))
             }

@@ -3,6 +3,7 @@
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError};
+use crate::error::StableCode;
 use crate::log::copies::restore::{RestoredLog, Swap};
 use crate::log::{LogId, LogName, Offset};
 use crate::wire::v1;
@@ -63,7 +64,9 @@ impl Client {
         };
         match self.unbound().call_with_retries(call).await {
             Ok(_) => Ok(Offset(chunk.end_offset)),
-            Err(ClientError::Refused(refusal)) if refusal.code == "offset_mismatch" => {
+            Err(ClientError::Refused(refusal))
+                if refusal.stable_code() == StableCode::OffsetMismatch =>
+            {
                 refusal.number("next").map(Offset).ok_or(ClientError::Refused(refusal))
             }
             Err(error) => Err(error),

@@ -7,8 +7,9 @@ use tonic::{Code, Response, Status};
 use tonic_types::StatusExt;
 
 use super::attempt::is_node_unavailable;
+use crate::error::StableCode;
 use crate::log::ReadStop;
-use crate::service::{Checksums, Durability, Ends, Offset, TAKES_NO_PART};
+use crate::service::{Checksums, Durability, Ends, Offset};
 use crate::wire::status::details;
 use crate::wire::v1;
 
@@ -89,8 +90,9 @@ pub(super) fn reject_unconfirmed(
         return Ok(response);
     };
     let hint = "use another node; `proglog cluster status` says what this one needs";
-    let mut details = details(&refusal.code, HashMap::new(), &refusal.message, hint);
-    if refusal.code != TAKES_NO_PART {
+    let code = StableCode::named(&refusal.code);
+    let mut details = details(&code, HashMap::new(), &refusal.message, hint);
+    if code != StableCode::TakesNoPart {
         details.set_retry_info(Some(Duration::from_secs(1)));
     }
     Err(Status::with_error_details(Code::Unavailable, &refusal.message, details))

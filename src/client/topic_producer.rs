@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 use futures_util::{StreamExt, stream};
 
 use super::{Client, ClientError, RecordsOptions, Refusal};
+use crate::error::StableCode;
 use crate::log::{CatalogError, LogError, LogName, LogSummary};
 use crate::records::TopicRecord;
 use crate::records::partitioner::{KeyCheck, Partitioner, Router};
-use crate::service::{Appended, Batch, NewRecord, ServiceError};
+use crate::service::{Appended, Batch, NewRecord};
 
 /// The most partitions that get their records at the same time.
 const CONCURRENT_APPENDS: usize = 64;
@@ -239,7 +240,9 @@ impl TopicProducer {
                             .iter()
                             .for_each(|it| check.note(partition, it.key.as_deref()));
                     }
-                    Err(error) if error.code() == "permission_denied" => return Err(error),
+                    Err(error) if error.stable_code() == StableCode::PermissionDenied => {
+                        return Err(error);
+                    }
                     Ok(None) | Err(_) => break,
                 }
             }
@@ -261,15 +264,6 @@ impl TopicProducer {
     }
 }
 
-/// Reports an error of the producer as a server would.
 fn rejected(error: CatalogError) -> ClientError {
-    let error = ServiceError::from(LogError::from(error));
-    let numbers = error.numbers().into_iter().map(|(name, number)| (name.to_owned(), number));
-    ClientError::Refused(Box::new(Refusal {
-        code: error.code().to_owned(),
-        message: error.to_string(),
-        hint: error.hint().to_owned(),
-        numbers: numbers.collect(),
-        retry_after: None,
-    }))
+    ClientError::Refused(Box::new(Refusal::of(&LogError::from(error).into())))
 }

@@ -4,6 +4,7 @@ use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::logs::is_as_created;
 use super::{Client, ClientError, Refusal};
+use crate::error::StableCode;
 use crate::log::{LogName, LogSettings, SettingsChange, TopicSummary};
 use crate::wire::v1;
 
@@ -28,8 +29,10 @@ impl Client {
             };
             connection.logs.create_topic(request).await
         };
-        if let Some(created) =
-            self.unbound().change(call, |refusal| refusal.code == "topic_exists").await?
+        if let Some(created) = self
+            .unbound()
+            .change(call, |refusal| refusal.stable_code() == StableCode::TopicExists)
+            .await?
         {
             return self.topic_summary(created);
         }
@@ -98,8 +101,9 @@ impl Client {
             let request = v1::DeleteTopicRequest { topic: name.to_string(), log_id };
             connection.logs.delete_topic(request).await
         };
-        let is_gone =
-            |refusal: &Refusal| matches!(&*refusal.code, "no_such_topic" | "log_replaced");
+        let is_gone = |refusal: &Refusal| {
+            matches!(refusal.stable_code(), StableCode::NoSuchTopic | StableCode::LogReplaced)
+        };
         self.bound_to_topic(name).await?.change(call, is_gone).await.map(drop)
     }
 
@@ -143,7 +147,7 @@ impl Client {
     async fn bound_to_topic(&self, name: &LogName) -> Result<Client, ClientError> {
         let topic = match self.describe_topic(name).await {
             // Only the list has a topic that is being restored.
-            Err(error) if error.code() == "topic_restoring" => self
+            Err(error) if error.stable_code() == StableCode::TopicRestoring => self
                 .list_topics()
                 .await?
                 .into_iter()

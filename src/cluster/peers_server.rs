@@ -370,7 +370,7 @@ impl Peers for PeersService {
         let (lowest, rejection) =
             match truncation::truncate_as_leader(&self.state, member, log, Offset(offset)).await {
                 Ok(lowest) => (lowest, None),
-                Err(error @ ServiceError::Failed(LogError::Catalog(_))) => {
+                Err(error) if matches!(error.cause(), Some(LogError::Catalog(_))) => {
                     (Offset(0), Some(to_rejection(&error)))
                 }
                 Err(error) => return Err(Status::unavailable(error.to_string())),

@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
+use crate::error::StableCode;
 use crate::security::AccessError;
-use crate::service::{ANSWER_LOST, NO_LEADER, ServiceError};
+use crate::service::ServiceError;
 
 pub(super) const BAD_REQUEST: u32 = 400;
 pub(super) const DENIED: u32 = 40301;
@@ -31,15 +32,15 @@ pub(super) const TIMED_OUT: u32 = 50002;
 const MAX_MESSAGE_BYTES: usize = 4000;
 
 /// The errors of the topic after which a request is decided again.
-const TRANSIENT: [&str; 8] = [
-    "offset_mismatch",
-    "log_replaced",
-    "no_such_log",
-    "no_such_topic",
-    "topic_exists",
-    "topic_paused",
-    ANSWER_LOST,
-    NO_LEADER,
+const TRANSIENT: [StableCode; 8] = [
+    StableCode::OffsetMismatch,
+    StableCode::LogReplaced,
+    StableCode::NoSuchLog,
+    StableCode::NoSuchTopic,
+    StableCode::TopicExists,
+    StableCode::TopicPaused,
+    StableCode::AnswerLost,
+    StableCode::NoLeader,
 ];
 
 pub(super) type Result<T> = std::result::Result<T, ApiError>;
@@ -83,18 +84,20 @@ impl ApiError {
 
 impl From<ServiceError> for ApiError {
     fn from(error: ServiceError) -> ApiError {
-        if let ServiceError::RecordTooLarge { bytes, max } = error {
+        if error.code == StableCode::RecordTooLarge
+            && let Some((bytes, max)) = error.number("bytes").zip(error.number("max"))
+        {
             return ApiError::invalid_schema(format!(
                 "its record would have {bytes} bytes, and the limit is {max}; split it with references, or raise \
                  --max-record-bytes"
             ));
         }
-        if let ServiceError::BatchTooLarge { .. } = error {
+        if error.code == StableCode::BatchTooLarge {
             let message = "The versions are too large for one change: delete them one by one";
             return ApiError::new(NOT_PERMITTED, message);
         }
         let message = format!("Can't use the topic _schemas: {error}; {}", error.hint());
-        let is_transient = TRANSIENT.contains(&error.code());
+        let is_transient = TRANSIENT.contains(&error.code);
         ApiError { is_transient, ..ApiError::new(STORE_FAILED, message) }
     }
 }

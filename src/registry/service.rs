@@ -16,6 +16,7 @@ use super::ids::{ForeignIds, IdsByForm};
 use super::index_warnings::IndexWarnings;
 use super::request::Request;
 use super::routes::Route;
+use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::log::{LogError, LogId, LogSettings, TopicAction, TopicChange};
 use crate::service::blocking::spawn_blocking;
@@ -191,9 +192,11 @@ impl SchemaRegistry {
             Batch { records: outcome.records.clone(), expected_offset: Some(snapshot.next) };
         let appended = request.actor.record(outcome.event.clone(), self.append(log, batch)).await;
         // A registration has no event. It is safe to repeat, since it finds itself.
-        if outcome.event.is_some() && matches!(appended, Err(ServiceError::AnswerLost)) {
+        if outcome.event.is_some()
+            && matches!(appended, Err(ServiceError { code: StableCode::AnswerLost, .. }))
+        {
             attempts.unanswered = Some(Unanswered { log, offset: snapshot.next, outcome });
-            return Err(ServiceError::AnswerLost.into());
+            return Err(ServiceError::answer_lost().into());
         }
         appended?;
         if outcome.event.is_some() {
@@ -239,7 +242,7 @@ impl SchemaRegistry {
             }
             outcome
         };
-        spawn_blocking(decide).await.map_err(ServiceError::of_task)?
+        spawn_blocking(decide).await.map_err(ServiceError::internal)?
     }
 
     fn foreign_ids<'a>(&'a self, snapshot: &'a Snapshot) -> ForeignIds<'a> {

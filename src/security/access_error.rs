@@ -3,6 +3,7 @@
 use thiserror::Error;
 
 use super::users::LoginError;
+use crate::error::StableCode;
 
 /// Any valid object is shorter. An invalid one may be very long, and a response may repeat it for each partition.
 const MAX_OBJECT_BYTES: usize = 300;
@@ -46,11 +47,18 @@ impl AccessError {
         }
     }
 
-    pub(crate) const fn hint(&self) -> &'static str {
+    pub(crate) const fn code(&self) -> StableCode {
+        match self {
+            AccessError::Unauthenticated(_) => StableCode::Unauthenticated,
+            AccessError::Denied { .. } => StableCode::PermissionDenied,
+            AccessError::Untrusted => StableCode::AccessUnconfirmed,
+        }
+    }
+
+    pub(crate) fn hint(&self) -> &'static str {
         match self {
             AccessError::Unauthenticated(sent) => sent.hint(),
-            AccessError::Denied { .. } => "ask the administrator of the server for this permission",
-            AccessError::Untrusted => "retry shortly, or ask another node",
+            _ => self.code().row().hint,
         }
     }
 }

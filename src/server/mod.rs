@@ -34,7 +34,6 @@ mod serve_connection;
 mod shutdown;
 #[cfg(feature = "simulation")]
 pub(crate) mod simulation;
-mod status_table;
 
 pub(crate) use addresses::reachable;
 pub use config::{MIN_HEADER_BYTES, Protection, ServerConfig};

@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 
+use crate::error::StableCode;
 use crate::security::WarningLimit;
 
 /// A reason may quote the request, which may be megabytes long.
@@ -10,8 +11,13 @@ const MAX_REASON_CHARS: usize = 300;
 
 /// Errors that aren't worth a warning: the regular outcome of a conditional append and of a new producer, the end of a stream when the server
 /// stops, and those after which the batch may have been appended.
-const IGNORED_CODES: [&str; 5] =
-    ["offset_mismatch", "producer_unknown", "closed", "answer_lost", "deadline_exceeded"];
+const IGNORED_CODES: [StableCode; 5] = [
+    StableCode::OffsetMismatch,
+    StableCode::ProducerUnknown,
+    StableCode::Closed,
+    StableCode::AnswerLost,
+    StableCode::DeadlineExceeded,
+];
 
 /// The address that a request comes from.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +27,7 @@ pub(super) struct ClientAddress(pub(super) SocketAddr);
 #[derive(Clone, Debug)]
 pub(super) struct Rejection {
     /// The stable code of the error.
-    pub(super) code: String,
+    pub(super) code: StableCode,
     pub(super) reason: String,
     /// The number of the offending record in the request, from 1, unless only the reason tells it.
     pub(super) record: Option<u64>,
@@ -58,9 +64,10 @@ impl RejectionLog {
         rejection: &Rejection,
     ) {
         let Rejection { code, reason, record } = rejection;
-        if IGNORED_CODES.contains(&code.as_str()) {
+        if IGNORED_CODES.contains(code) {
             return;
         }
+        let code = code.name();
         let Some(n_suppressed) = self.admit(code) else { return };
         let reason = shortened(reason);
         // Fields that are strings are printed with their control characters escaped.

@@ -133,7 +133,7 @@ impl Watermarks {
     }
 
     pub(crate) const fn rejection(self, used_percent: u8) -> ServiceError {
-        ServiceError::DiskNearlyFull { used_percent, low_percent: self.low }
+        ServiceError::disk_nearly_full(used_percent, self.low)
     }
 }
 

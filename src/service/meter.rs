@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::{Chunk, ProgressNote, Record, ServiceError};
+use crate::error::StableCode;
 use crate::log::{Commit, Observer, ObserverHandle, Recovery, RecoveryProgress};
 use crate::telemetry::{Appends, LogMetrics, Metrics};
 
@@ -129,7 +130,7 @@ impl Meter {
     }
 
     fn count_damage(&self, error: &ServiceError) {
-        if let (Some(metrics), ServiceError::Corrupt(_)) = (self.metrics(), error) {
+        if let (Some(metrics), StableCode::Corrupt) = (self.metrics(), &error.code) {
             metrics.corrupt(1);
         }
     }

@@ -7,7 +7,7 @@
 //! - An acknowledgement means that the batch has the durability that it names. An error before the batch reaches the
 //!   storage thread means that nothing of it was appended.
 //! - Backpressure: the queue of batches is bounded, in bytes and in number. A caller that gets no capacity in time gets
-//!   [`ServiceError::Busy`].
+//!   `busy`.
 //! - Callers that wait for a record are notified; nothing here polls.
 //! - After a failed write or sync, appends are rejected until the log is reopened; while the disk is full or nearly
 //!   full, they are rejected until there is free space. Callers can wait for either change.
@@ -35,8 +35,7 @@ pub(crate) use appends::queue::LocalLogConfig;
 pub(crate) use appends::queue::{Queue, Ticket};
 pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures};
 pub(crate) use disk::{DiskUse, DiskWatch, Watermarks};
-pub(crate) use error::ServiceError;
-pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
+pub(crate) use error::{ErrorParts, ServiceError};
 pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, ServedLog};
 pub(crate) use logs::backlog::Backlogs;
 pub(crate) use logs::broker_state::{BrokerState, BrokerWatch};

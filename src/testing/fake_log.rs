@@ -45,7 +45,7 @@ struct FakeCopy {
 }
 
 fn closed<'a, T>() -> Reply<'a, T> {
-    Box::pin(async { Err(ServiceError::Closed) })
+    Box::pin(async { Err(ServiceError::closed()) })
 }
 
 impl LogCopy for FakeCopy {
@@ -99,7 +99,7 @@ impl LogCopy for FakeCopy {
         &self,
         _: &mut dyn FnMut(&Log) -> Result<(), LogError>,
     ) -> Result<(), ServiceError> {
-        Err(ServiceError::Closed)
+        Err(ServiceError::closed())
     }
 
     fn details(&self) -> Reply<'_, LogDetails> {

@@ -6,6 +6,8 @@
 #![allow(missing_docs, reason = "the layers document themselves")]
 
 #[cfg(feature = "program")]
+pub mod failures;
+#[cfg(feature = "program")]
 mod fake_log;
 pub mod private_methods;
 #[cfg(feature = "program")]
@@ -13,6 +15,10 @@ mod shortcuts;
 
 #[cfg(feature = "program")]
 pub use fake_log::FakeLog;
+
+pub mod error {
+    pub use crate::error::*;
+}
 
 pub mod log {
     pub use crate::log::for_tests::*;

@@ -68,6 +68,13 @@ impl LogHandle {
     }
 }
 
+impl ServiceError {
+    /// The code, spelled as users see it.
+    pub fn code(&self) -> &str {
+        self.code.name()
+    }
+}
+
 impl LogRegistry {
     /// A registry that offers this default log, and the other logs of its server.
     pub fn of(default: LogHandle) -> Arc<LogRegistry> {

@@ -13,6 +13,7 @@ use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use super::status::with_code;
 use super::v1;
+use crate::error::StableCode;
 use crate::log::MAX_PARTITIONS;
 use crate::text::json_record::MAX_DOCUMENT_RECORDS as MAX_RECORDS;
 
@@ -87,7 +88,11 @@ pub(crate) trait MessageLimits {
 
 impl MessageLimits for v1::ProduceRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
-        check_headers(message, "record_too_large", "put the contents of the headers into its value")
+        check_headers(
+            message,
+            &StableCode::RecordTooLarge,
+            "put the contents of the headers into its value",
+        )
     }
 }
 
@@ -124,20 +129,20 @@ fn check_partitions(n_logs: usize) -> Result<(), Status> {
     if n_logs > MAX_PARTITIONS as usize {
         let text = format!("{n_logs} partitions are more than {MAX_PARTITIONS}");
         let hint = "restore fewer topics at a time";
-        return Err(with_code(Code::InvalidArgument, "bad_restore", &text, hint));
+        return Err(with_code(&StableCode::BadRestore, &text, hint));
     }
     Ok(())
 }
 
 impl MessageLimits for v1::ProduceBatchRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
-        const CODE: &str = "batch_too_large";
+        const CODE: &StableCode = &StableCode::BatchTooLarge;
         const HINT: &str = "append them in parts";
         if message.len() / MIN_FIELD_BYTES > MAX_RECORDS {
             let n_records = RecordCount::decode(message).map_err(malformed)?.records.len();
             if n_records > MAX_RECORDS {
                 let text = format!("{n_records} records are more than {MAX_RECORDS}");
-                return Err(with_code(Code::InvalidArgument, CODE, &text, HINT));
+                return Err(with_code(CODE, &text, HINT));
             }
         }
         check_headers(message, CODE, HINT)
@@ -149,7 +154,7 @@ impl MessageLimits for v1::SetCursorsRequest {
         let n_cursors = RecordCount::decode(message).map_err(malformed)?.records.len();
         if n_cursors > MAX_CURSORS {
             let text = format!("{n_cursors} cursors are more than {MAX_CURSORS}");
-            return Err(with_code(Code::InvalidArgument, "bad_cursor", &text, "set them in parts"));
+            return Err(with_code(&StableCode::BadCursor, &text, "set them in parts"));
         }
         Ok(())
     }
@@ -161,7 +166,7 @@ impl MessageLimits for v1::ConfigureLogRequest {
         if message.len() > 4096 {
             let text = "the request is longer than 4096 bytes";
             let hint = "name each setting once";
-            return Err(with_code(Code::InvalidArgument, "bad_log_settings", text, hint));
+            return Err(with_code(&StableCode::BadLogSettings, text, hint));
         }
         Ok(())
     }
@@ -173,7 +178,7 @@ impl MessageLimits for v1::ConfigureTopicRequest {
     }
 }
 
-fn check_headers(message: &[u8], code: &str, hint: &str) -> Result<(), Status> {
+fn check_headers(message: &[u8], code: &StableCode, hint: &str) -> Result<(), Status> {
     if message.len() / MIN_FIELD_BYTES <= MAX_HEADERS {
         return Ok(());
     }
@@ -183,7 +188,7 @@ fn check_headers(message: &[u8], code: &str, hint: &str) -> Result<(), Status> {
         return Ok(());
     }
     let text = format!("{n_headers} headers are more than {MAX_HEADERS}");
-    Err(with_code(Code::InvalidArgument, code, &text, hint))
+    Err(with_code(code, &text, hint))
 }
 
 /// Converts the error of a malformed message. Decoding the message itself would fail, too, since its type has the same
@@ -223,8 +228,7 @@ impl MessageLimits for v1::ConsumeBatchRequest {
 }
 
 pub(crate) fn bad_filter(reason: &str) -> Status {
-    // Error `bad_filter`: A filter is malformed or too large. See docs/search.md.
-    with_code(Code::InvalidArgument, "bad_filter", reason, "correct the filter")
+    with_code(&StableCode::BadFilter, reason, "correct the filter")
 }
 
 /// Lists the messages that are decoded without a check.

@@ -2,8 +2,9 @@
 
 use super::source::Source;
 
-/// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 22] = [
+/// What each module at the top of the crate may import from its siblings, besides `error`, `locks` and `platform`.
+const LAYERS: [(&str, &[&str]); 23] = [
+    ("error", &[]),
     ("locks", &[]),
     ("platform", &[]),
     ("log", &[]),
@@ -129,7 +130,9 @@ pub(crate) fn upward_imports(source: &Source) -> Vec<String> {
     let mut violations = Vec::new();
     for at in 0..source.tokens.len() {
         for target in targets(source, at) {
-            if ![layer, "locks", "platform"].contains(&target) && !allowed.contains(&target) {
+            if ![layer, "error", "locks", "platform"].contains(&target)
+                && !allowed.contains(&target)
+            {
                 violations.push(format!("{}: {layer} must not use {target}", source.place(at)));
             }
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::log::LogName;
+use proglog::testing::error::StableCode;
 use proglog::testing::service::{self, LogHandle, NewRecord, Offset, ServiceError};
 
 use crate::history::{Batch, Found, Response};
@@ -47,8 +48,10 @@ pub(crate) async fn send(log: &LogHandle, world: &World, batch: Batch) -> Respon
     let call = world.begin_append(batch);
     let response = match log.append(sent).await {
         Ok(appended) => Response::Appended(appended.first_offset.0),
-        Err(ServiceError::OffsetMismatch { next, .. }) => Response::Mismatch(next.0),
-        Err(ServiceError::AnswerLost) => Response::Unknown,
+        Err(error) if error.code == StableCode::OffsetMismatch => {
+            Response::Mismatch(error.number("next").expect("the next offset"))
+        }
+        Err(ServiceError { code: StableCode::AnswerLost, .. }) => Response::Unknown,
         Err(_) => Response::Rejected,
     };
     world.end_append(call, response.clone());
@@ -72,11 +75,11 @@ pub(crate) async fn read(log: LogHandle, world: World) {
         let begun = now();
         let found = match log.read(Offset(offset)).await {
             Ok(record) => Found::Record(record.value.to_vec()),
-            Err(ServiceError::OutOfRange { lowest, .. }) if lowest.0 <= offset => Found::Nothing,
-            Err(ServiceError::OutOfRange { lowest, .. }) => {
+            Err(error) if let Some(lowest) = error.removed_before() => {
                 world.see_start(LogName::default().as_str(), lowest.0);
                 continue;
             }
+            Err(error) if error.code == StableCode::OffsetOutOfRange => Found::Nothing,
             Err(_) => continue,
         };
         world.read(offset, begun, found);

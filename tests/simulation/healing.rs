@@ -64,7 +64,7 @@ impl Cluster {
     /// Whether a node says that its cluster continues without it.
     fn is_removed(&self, name: &str) -> bool {
         let refusal = self.log(name).and_then(|log| log.info().refusal);
-        matches!(refusal, Some(ServiceError::Failed(LogError::Removed)))
+        matches!(refusal.as_ref().and_then(ServiceError::cause), Some(LogError::Removed))
     }
 
     /// What a node is by its own disk, once it has started.

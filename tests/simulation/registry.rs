@@ -268,7 +268,7 @@ impl Scene {
                 options.memory_bytes = 1 << 16;
                 pack(&logs, logs.get(&topic(), None).await?.id, options).await?;
                 let has_markers = records(&logs).await?.iter().any(|it| it.value.is_empty());
-                if has_markers { Err(ServiceError::Closed) } else { Ok(()) }
+                if has_markers { Err(ServiceError::closed()) } else { Ok(()) }
             });
         }
         self.check();

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::testing::cluster::Node;
+use proglog::testing::error::StableCode;
 use proglog::testing::service::{Offset, ServiceError};
 use proglog::testing::simulation::TopicRestore;
 
@@ -113,7 +114,9 @@ pub(crate) fn faults_at_each_step(seed: u64) -> Outcome {
             let restore = restore.clone();
             end = troubled.request(async move |logs| {
                 match restore.append(&logs, partition, end).await {
-                    Err(ServiceError::OffsetMismatch { next, .. }) => Ok(next),
+                    Err(error) if error.code == StableCode::OffsetMismatch => {
+                        Ok(Offset(error.number("next").expect("the next offset")))
+                    }
                     appended => Ok(appended?.expect("a chunk")),
                 }
             });

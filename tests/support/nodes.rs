@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use proglog::log::{LogConfig, LogError, Offset};
+use proglog::log::{LogConfig, Offset};
 use proglog::testing::cluster::{Node, NodeConfig, Peer, Seeds, Timing};
+use proglog::testing::error::StableCode;
 use proglog::testing::service::{
     Batch, LogHandle, NewRecord, ProgressNote, ScanLimits, ServiceError,
 };
@@ -192,7 +193,16 @@ impl Nodes {
     pub(crate) async fn append(&self, number: usize, values: &[&str]) -> Offset {
         until("an append", async || match self.log(number).append(batch(values)).await {
             Ok(appended) => Some(appended.first_offset),
-            Err(ServiceError::AnswerLost | ServiceError::Failed(_)) => None,
+            Err(ServiceError {
+                code:
+                    StableCode::AnswerLost
+                    | StableCode::NoLeader
+                    | StableCode::CatchingUp
+                    | StableCode::TakesNoPart
+                    | StableCode::Starting
+                    | StableCode::UpgradeNeeded,
+                ..
+            }) => None,
             Err(error) => panic!("{error}"),
         })
         .await
@@ -205,7 +215,9 @@ impl Nodes {
         let mut from = log.info().lowest;
         loop {
             let scan = async || match log.scan(from, all_records()).await {
-                Err(ServiceError::Failed(LogError::CatchingUp | LogError::NoLeader)) => None,
+                Err(ServiceError {
+                    code: StableCode::CatchingUp | StableCode::NoLeader, ..
+                }) => None,
                 chunk => Some(chunk.expect("a chunk")),
             };
             let chunk = until("the node catches up", scan).await;

@@ -6,16 +6,10 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use crate::client::kafka::{KafkaError, KafkaErrorKind};
+use crate::error::StableCode;
 use crate::log::copies::backup::kafka_record::Unstorable;
 use crate::log::{CatalogError, LogName, Offset};
-use crate::text::error_class::ErrorClass;
 use crate::text::words::{offset_range, quoted};
-
-/// The error code for brokers that can't be reached for now.
-pub(in crate::backup) const UNAVAILABLE: &str = "unavailable";
-
-/// The error code for a copy that hasn't caught up with Kafka's compaction.
-pub(in crate::backup) const BEHIND: &str = "incomplete_copy";
 
 /// A failure of a backup of Kafka. A field `backup` is the path of the destination.
 #[derive(Debug, Error)]
@@ -108,40 +102,29 @@ impl KafkaCopyError {
         }
     }
 
-    pub(super) fn class_and_code(&self) -> (ErrorClass, &'static str) {
+    pub(super) fn code(&self) -> StableCode {
         match self {
             KafkaCopyError::Client(cause) | KafkaCopyError::UnreadableTopic { cause, .. } => {
-                class_and_code_of(cause.kind)
+                code_of(cause.kind)
             }
             KafkaCopyError::OnePartition { .. } | KafkaCopyError::UnselectedTopic { .. } => {
-                (ErrorClass::Usage, "usage")
+                StableCode::Usage
             }
-            KafkaCopyError::NoTopics => (ErrorClass::Precondition, "no_such_topic"),
-            KafkaCopyError::BadTopicName { .. } => (ErrorClass::Failed, "bad_topic_name"),
+            KafkaCopyError::NoTopics => StableCode::NoSuchTopic,
+            KafkaCopyError::BadTopicName { .. } => StableCode::BadTopicName,
             KafkaCopyError::NotFromKafka { .. }
             | KafkaCopyError::OtherCluster { .. }
             | KafkaCopyError::Recreated { .. }
-            | KafkaCopyError::Changed { .. } => (ErrorClass::Precondition, "backup_mismatch"),
+            | KafkaCopyError::Changed { .. } => StableCode::BackupMismatch,
             KafkaCopyError::Gap { .. } | KafkaCopyError::MissedDeletes { .. } => {
-                (ErrorClass::NotInLog, "backup_gap")
+                StableCode::BackupGap
             }
-            KafkaCopyError::Behind { .. } => (ErrorClass::Damaged, BEHIND),
-            // Command error `unstorable_record`: Kafka has a record that proglog can't store unchanged, so the copy of
-            // its partition stops there. The message says why.
-            KafkaCopyError::UnstorableRecord { .. } => (ErrorClass::Failed, "unstorable_record"),
-            KafkaCopyError::TooManyOffsets(error) => {
-                (ErrorClass::of_code(error.code()), error.code())
-            }
-            KafkaCopyError::UnstorableGroups { .. } => {
-                // Command error `unstorable_group`: Kafka has a group that proglog can't store. The message says why.
-                (ErrorClass::Precondition, "unstorable_group")
-            }
-            // Command error `groups_unreadable`: Kafka's records are copied, but not the offsets of all groups. Check
-            // the caller's permissions, and run the copy again.
-            KafkaCopyError::UnreadableGroups { .. } => (ErrorClass::Failed, "groups_unreadable"),
-            // Command error `not_final`: `backup --final` has found that Kafka is still in use. Stop the clients that
-            // the message names, and repeat it.
-            KafkaCopyError::NotFinal { .. } => (ErrorClass::Precondition, "not_final"),
+            KafkaCopyError::Behind { .. } => StableCode::IncompleteCopy,
+            KafkaCopyError::UnstorableRecord { .. } => StableCode::UnstorableRecord,
+            KafkaCopyError::TooManyOffsets(error) => error.stable_code(),
+            KafkaCopyError::UnstorableGroups { .. } => StableCode::UnstorableGroup,
+            KafkaCopyError::UnreadableGroups { .. } => StableCode::GroupsUnreadable,
+            KafkaCopyError::NotFinal { .. } => StableCode::NotFinal,
         }
     }
 
@@ -158,23 +141,22 @@ impl KafkaCopyError {
     }
 }
 
-const fn class_and_code_of(kind: KafkaErrorKind) -> (ErrorClass, &'static str) {
+const fn code_of(kind: KafkaErrorKind) -> StableCode {
     match kind {
-        KafkaErrorKind::Interrupted => (ErrorClass::Interrupted, "interrupted"),
-        KafkaErrorKind::Config => (ErrorClass::Usage, "usage"),
+        KafkaErrorKind::Interrupted => StableCode::Interrupted,
+        KafkaErrorKind::Config => StableCode::Usage,
         KafkaErrorKind::Unavailable
         | KafkaErrorKind::NewLeader
-        | KafkaErrorKind::NoRecords { .. } => (ErrorClass::Failed, UNAVAILABLE),
-        KafkaErrorKind::Login => (ErrorClass::Failed, "unauthenticated"),
-        KafkaErrorKind::Denied => (ErrorClass::Failed, "permission_denied"),
-        // Command error `kafka_protocol`: Kafka has rejected a request, or its response can't be understood.
-        KafkaErrorKind::Protocol => (ErrorClass::Failed, "kafka_protocol"),
-        KafkaErrorKind::UnknownTopic => (ErrorClass::Precondition, "no_such_topic"),
-        KafkaErrorKind::OtherTopic => (ErrorClass::Precondition, "backup_mismatch"),
-        KafkaErrorKind::OutOfRange { .. } => (ErrorClass::NotInLog, "backup_gap"),
-        KafkaErrorKind::Corrupt { .. } => (ErrorClass::Damaged, "corrupt"),
+        | KafkaErrorKind::NoRecords { .. } => StableCode::Unavailable,
+        KafkaErrorKind::Login => StableCode::Unauthenticated,
+        KafkaErrorKind::Denied => StableCode::PermissionDenied,
+        KafkaErrorKind::Protocol => StableCode::KafkaProtocol,
+        KafkaErrorKind::UnknownTopic => StableCode::NoSuchTopic,
+        KafkaErrorKind::OtherTopic => StableCode::BackupMismatch,
+        KafkaErrorKind::OutOfRange { .. } => StableCode::BackupGap,
+        KafkaErrorKind::Corrupt { .. } => StableCode::Corrupt,
         KafkaErrorKind::OldFormat { .. } | KafkaErrorKind::TooLarge { .. } => {
-            (ErrorClass::Failed, "unstorable_record")
+            StableCode::UnstorableRecord
         }
     }
 }

@@ -22,10 +22,10 @@ use super::summary::Comparison;
 use super::unfinished::Unfinished;
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
-use crate::backup::error::kafka::{BEHIND, UNAVAILABLE};
 use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, PartitionId};
+use crate::error::StableCode;
 use crate::log::copies::backup::kafka_source::KafkaSource;
 use crate::log::node::replica::MAX_FRAME_BYTES;
 use crate::log::{Baselines, Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName};
@@ -97,7 +97,7 @@ impl<'a> KafkaPass<'a> {
         let result = self.copy_topics(is_first, outcome);
         self.notes.report(self.session.observer);
         match result {
-            Err(failure) if self.follows && failure.code() == UNAVAILABLE => {
+            Err(failure) if self.follows && failure.code() == StableCode::Unavailable => {
                 self.copies.values_mut().for_each(|(_, copy)| copy.is_checked = false);
                 outcome.failures.push(failure);
                 outcome.may_recover = true;
@@ -328,8 +328,10 @@ impl<'a> KafkaPass<'a> {
         let failed = std::mem::take(&mut listing.failed);
         let failed_names = Vec::from_iter(failed.iter().map(|(name, _)| name.clone()));
         outcome.failures.extend(failed.into_iter().map(|(name, failure)| failure.in_log(&name)));
-        let may_pass =
-            |it: &BackupError| [UNAVAILABLE, BEHIND, "no_such_topic"].contains(&it.code());
+        let may_pass = |it: &BackupError| {
+            [StableCode::Unavailable, StableCode::IncompleteCopy, StableCode::NoSuchTopic]
+                .contains(&it.code())
+        };
         outcome.may_recover |= outcome.failures.is_empty() || outcome.failures.iter().any(may_pass);
 
         let catalog = &session.own(session.backup.catalog())?;
@@ -376,7 +378,7 @@ fn report(partitions: Vec<Partition>, backup: &Path, outcome: &mut Outcome) {
         outcome.may_recover |= failure.is_none();
         outcome.logs.extend(copy.map(|copy| Copied { offsets: Some(copy.offsets), ..report }));
         let Some(failure) = failure.or(lost_start) else { continue };
-        let kind = failures.entry((entry.name.topic_name(), failure.code().to_owned()));
+        let kind = failures.entry((entry.name.topic_name(), failure.code()));
         kind.and_modify(|(_, n_others)| *n_others += 1)
             .or_insert_with(|| (failure.in_log(&entry.name), 0));
     }

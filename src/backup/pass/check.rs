@@ -6,6 +6,7 @@ use std::ops::Range;
 use super::{BackupPass, Checked, Compared, Warning};
 use crate::backup::error::BackupError;
 use crate::backup::{mismatch, source};
+use crate::error::StableCode;
 use crate::log::copies::backup::LogCopy;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{Catalog, Frames, LogEntry, Offset};
@@ -88,7 +89,7 @@ impl BackupPass<'_> {
     /// Opens the copy of a log. A first copy has no segment after a crash in [`LogCopy::begin_at`], and begins again.
     pub(super) fn open_copy(&self, log: &LogEntry) -> Result<LogCopy, BackupError> {
         self.own(match self.backup.open_log(log) {
-            Err(error) if error.code() == "log_missing" && self.is_first_copy(log) => {
+            Err(error) if error.code() == StableCode::LogMissing && self.is_first_copy(log) => {
                 self.backup.begin_again(log).and_then(|()| self.backup.open_log(log))
             }
             opened => opened,

@@ -10,6 +10,7 @@ use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::source::Bounds;
+use crate::error::StableCode;
 use crate::log::copies::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::text::time::now_us;
@@ -172,7 +173,7 @@ impl BackupPass<'_> {
         }
         let table = match self.source.saved_producers(log, copy.offsets().end) {
             // The source has just removed all that the copy has. The next pass continues after that, and asks again.
-            Err(failure) if failure.code() == "offset_out_of_range" => return Ok(()),
+            Err(failure) if failure.code() == StableCode::OffsetOutOfRange => return Ok(()),
             table => table?,
         };
         self.own(copy.save_producers(&table))
@@ -258,7 +259,7 @@ impl BackupPass<'_> {
             let share = self.transfers.take(n_expected_bytes);
             let failure = match self.transfer(log, copy, limit, outcomes.next_number, share, report)
             {
-                Err(failure) if failure.code() == "offset_out_of_range" => failure,
+                Err(failure) if failure.code() == StableCode::OffsetOutOfRange => failure,
                 Err(failure) => {
                     report.n_lost += self.pass_missing_files(log, copy, limit, failure)?;
                     has_passed_files = true;

@@ -11,10 +11,10 @@ use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::Outcome;
 use crate::backup::source::{Bounds, Cut};
+use crate::error::ErrorClass;
 use crate::log::copies::backup::LogCopy;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{LogEntry, LogName, Offset};
-use crate::text::error_class::ErrorClass;
 use crate::text::time::now_us;
 use crate::text::words::counted;
 

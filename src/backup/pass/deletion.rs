@@ -55,7 +55,7 @@ pub(super) fn report_passed_cursors(logs: &[Finished], outcome: &mut Outcome) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::error_class::ErrorClass;
+    use crate::error::ErrorClass;
 
     #[test]
     fn a_cursor_at_deleted_records_fails_a_run_but_does_not_end_one_that_follows() {

@@ -21,10 +21,11 @@ use std::ops::Range;
 use super::{BackupPass, Compared};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
+use crate::error::ErrorClass;
+use crate::error::StableCode;
 use crate::log::copies::backup::LogCopy;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{Frames, LogEntry, LogError, Offset, RecordRef};
-use crate::text::error_class::ErrorClass;
 
 /// Step 2 reads at most this much of the backup's end, so that the time of a run doesn't grow with the backup.
 const MAX_TAIL_BYTES: usize = 64 << 20;
@@ -127,7 +128,8 @@ impl BackupPass<'_> {
             Err(failure) if failure.class() == ErrorClass::Damaged => Ok(None),
             Err(failure) if failure.is_removed_record() => Ok(None),
             Err(failure)
-                if failure.code() == "io" && self.end_of_missing_files(log, start).is_some() =>
+                if failure.code() == StableCode::Io
+                    && self.end_of_missing_files(log, start).is_some() =>
             {
                 Ok(None)
             }

@@ -8,6 +8,7 @@ use super::{BackupPass, Checked, Finished, Warning};
 use crate::backup::error::BackupError;
 use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::source::Bounds;
+use crate::error::StableCode;
 use crate::log::copies::backup::LogCopy;
 use crate::log::{LogEntry, Offset};
 use crate::text::words::offset_range;
@@ -28,7 +29,7 @@ impl BackupPass<'_> {
         failure: BackupError,
     ) -> Result<u64, BackupError> {
         let is_failed_read = matches!(failure, BackupError::Source(_))
-            && ["io", "corrupt"].contains(&failure.code());
+            && [StableCode::Io, StableCode::Corrupt].contains(&failure.code());
         if !is_failed_read {
             return Err(failure);
         }
@@ -63,7 +64,7 @@ impl BackupPass<'_> {
         damage: BackupError,
     ) -> Result<(), BackupError> {
         let is_accepted = self.options.accepts_loss
-            && ["corrupt", "damaged"].contains(&damage.code())
+            && [StableCode::Corrupt, StableCode::Damaged].contains(&damage.code())
             && self.source.missing_files(log).is_ok_and(|missing| missing.explains_damage);
         if !is_accepted {
             return Err(damage);
@@ -78,7 +79,8 @@ impl BackupPass<'_> {
         log: LogEntry,
         failure: BackupError,
     ) -> Result<Checked, BackupError> {
-        let is_lost = matches!(failure, BackupError::Source(_)) && failure.code() == "log_missing";
+        let is_lost =
+            matches!(failure, BackupError::Source(_)) && failure.code() == StableCode::LogMissing;
         if !is_lost {
             return Err(failure);
         }

@@ -8,10 +8,10 @@ use thiserror::Error;
 
 use crate::client::ClientError;
 use crate::decoding::DEFAULT_TOPIC;
+use crate::error::ErrorClass;
+use crate::error::StableCode;
 use crate::log::{CatalogError, LogError, LogName, Offset};
 use crate::records::partitioner::Partitioner;
-use crate::service::UPGRADE_NEEDED;
-use crate::text::error_class::ErrorClass;
 use crate::text::time::exact_duration;
 use crate::text::words::{counted, exact_bytes, offset_range};
 
@@ -178,14 +178,14 @@ impl From<CatalogError> for RestoreError {
 impl RestoreError {
     pub(super) fn rejection(&self) -> Option<Rejection> {
         let (RestoreError::Read(error) | RestoreError::Step(error)) = self else { return None };
-        Some(match error.code() {
-            UPGRADE_NEEDED => Rejection::UpgradeNeeded,
-            "beyond_retention" => Rejection::BeyondRetention,
-            "group_active" => Rejection::GroupActive,
-            "no_such_topic" | "topic_restoring" => Rejection::NoLiveTopic,
-            "offset_out_of_range" => Rejection::OutOfRange,
-            "topic_busy" => Rejection::TopicBusy,
-            "transaction_open" => Rejection::TransactionOpen,
+        Some(match error.stable_code() {
+            StableCode::UpgradeNeeded => Rejection::UpgradeNeeded,
+            StableCode::BeyondRetention => Rejection::BeyondRetention,
+            StableCode::GroupActive => Rejection::GroupActive,
+            StableCode::NoSuchTopic | StableCode::TopicRestoring => Rejection::NoLiveTopic,
+            StableCode::OffsetOutOfRange => Rejection::OutOfRange,
+            StableCode::TopicBusy => Rejection::TopicBusy,
+            StableCode::TransactionOpen => Rejection::TransactionOpen,
             _ => return None,
         })
     }
@@ -196,6 +196,6 @@ impl RestoreError {
 
     /// Whether no node can read the requested records of a live log.
     pub(super) fn is_live_damage(&self) -> bool {
-        matches!(self, RestoreError::Read(error) if ErrorClass::of_code(error.code()) == ErrorClass::Damaged)
+        matches!(self, RestoreError::Read(error) if error.stable_code().row().class == ErrorClass::Damaged)
     }
 }

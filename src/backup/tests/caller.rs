@@ -8,7 +8,6 @@ use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
     CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, MissingFiles, Offset,
 };
-use crate::text::error_class::ErrorClass;
 
 /// An undamaged directory without evicted records. Each call sees it as it is at that moment.
 pub(super) struct Directory<'a> {
@@ -19,8 +18,8 @@ pub(super) struct Directory<'a> {
 
 fn of_source(error: LogError) -> BackupError {
     BackupError::Source(Box::new(SourceError {
-        class: ErrorClass::of(&error),
-        code: error.code().into(),
+        class: error.class(),
+        code: error.stable_code(),
         message: error.to_string(),
         hint: None,
         fields: Default::default(),

@@ -21,6 +21,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
+use crate::error::StableCode;
 use crate::security::{
     AccessList, AccessListConfig, AclLimits, Action, Decision, check_subject, object_of,
 };
@@ -138,10 +139,8 @@ fn check(mut args: CheckArgs, context: &Context, out: &mut impl Write) -> anyhow
         model_file: args.files.acl_model_file.clone(),
     };
     let limits = AclLimits { forbids_deny: args.stored_access };
-    // Command error `acl`: The policy file or its model can't be used, or rules can't be exported or imported. The
-    // message names the place.
     let list = AccessList::open_within(config, limits)
-        .map_err(|error| Failure::new(Exit::Usage, "acl", error.to_string()))?;
+        .map_err(|error| Failure::new(StableCode::Acl, error.to_string()))?;
     let decide = |action| list.decide(&args.subject, &args.object, action);
     let mut decision = decide(args.action);
     if args.action == Action::Describe && !decision.allowed {

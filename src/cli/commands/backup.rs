@@ -35,6 +35,7 @@ use crate::cli::reporting::suggestions::PlaceFlags;
 use crate::cli::system::rescue;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
+use crate::error::StableCode;
 use crate::log::{CatalogReader, LogName, copies::backup};
 
 const DETAILS: &str = "\
@@ -257,8 +258,7 @@ pub(super) fn prepare_restore(path: &Path) -> Result<(), Failure> {
     if backup::has_files(path) && !backup::is_incomplete(path) {
         let message = format!("{} isn't empty, so nothing was restored", quoted(path.as_os_str()));
         let hint = "stop its server and move its files aside, or name a new directory with --dir";
-        // Command error `not_empty`: A restore needs a new or empty directory. Move the old files aside.
-        return Err(Failure::new(Exit::Precondition, "not_empty", message).hint(hint));
+        return Err(Failure::new(StableCode::NotEmpty, message).hint(hint));
     }
     Ok(())
 }

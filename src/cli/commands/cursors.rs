@@ -12,6 +12,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, print_table};
 use crate::cli::target::Target;
+use crate::error::StableCode;
 use crate::log::{
     CatalogError, Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogError, Offset,
 };
@@ -195,7 +196,9 @@ fn set(
         let expected = args.expect.unwrap_or(Expected::At(cursor.offset));
         let from = if let Expected::At(offset) = expected { offset } else { cursor.offset };
         match set_to(Offset(from.0.saturating_add(n_ahead)), expected) {
-            Err(failure) if failure.code == "cursor_mismatch" && n_retries > 0 => n_retries -= 1,
+            Err(failure) if failure.code == StableCode::CursorMismatch && n_retries > 0 => {
+                n_retries -= 1
+            }
             result => return result,
         }
     }

@@ -18,6 +18,7 @@ use crate::cli::reporting::output::print_result;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
+use crate::error::StableCode;
 use crate::log::{LogEntry, LogName, SettingsChange};
 
 /// Does what the subcommand says, and prints the logs that it is about.
@@ -72,7 +73,7 @@ pub(crate) fn run(
 /// The logs of the topic that a log belongs to, if there are any.
 fn logs_of_topic(target: &Target, log: &LogName) -> Result<Vec<LogEntry>, Failure> {
     match target.logs_covered_by(&log.topic_name()) {
-        Err(failure) if failure.code == "no_such_log" => Ok(Vec::new()),
+        Err(failure) if failure.code == StableCode::NoSuchLog => Ok(Vec::new()),
         logs => logs,
     }
 }

@@ -16,6 +16,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::{log_dir, unfinished_copy};
 use crate::cluster::{StoppedServer, parse_name};
+use crate::error::StableCode;
 use crate::log::copies::promotion::{Gaps, Survey};
 use crate::log::copies::promotion_plan::{PromotionPlan, PromotionStage};
 use crate::log::fs::DirLock;
@@ -223,7 +224,7 @@ impl Promoter<'_> {
         let is_missing = |topic: &&LogName| catalog.logs_of_topic(topic).next().is_none();
         if let Some(topic) = gap_in.iter().chain(no_gap_in).find(is_missing) {
             let message = format!("the copy has no topic `{topic}`");
-            let failure = Failure::new(Exit::Precondition, "no_such_topic", message);
+            let failure = Failure::new(StableCode::NoSuchTopic, message);
             return Err(failure.hint("`proglog topics list` shows its topics"));
         }
         Ok(self.reader.survey(self.gaps(), lock)?)
@@ -273,7 +274,7 @@ impl Promoter<'_> {
             return Ok(());
         }
         let message = format!("nothing was changed, because {}", losses.join("; and "));
-        Err(Failure::new(Exit::Damaged, "incomplete_copy", message).hint(
+        Err(Failure::new(StableCode::IncompleteCopy, message).hint(
             "promote a better copy if you have one, or add --accept-loss to go on without the lost records",
         ))
     }
@@ -308,7 +309,7 @@ impl Promoter<'_> {
             let message =
                 format!("{dir} was promoted with this plan, and log {log} has changed since");
             let hint = format!("a directory is promoted only once. For new gaps, {promote_copy}");
-            return Err(Failure::new(Exit::Precondition, "promoted", message).hint(hint));
+            return Err(Failure::new(StableCode::Promoted, message).hint(hint));
         }
 
         let losses = report::shortfalls(&self.reader.find_lost_since(plan, lock)?);
@@ -316,7 +317,7 @@ impl Promoter<'_> {
             return Ok(());
         }
         let message = format!("{dir} was promoted with this plan, but {}", losses.join("; and "));
-        Err(Failure::new(Exit::Damaged, "incomplete_copy", message).hint(format!(
+        Err(Failure::new(StableCode::IncompleteCopy, message).hint(format!(
             "`proglog -d {dir} verify --all` says how to repair it. If that finds no damage, {promote_copy}"
         )))
     }
@@ -329,7 +330,7 @@ impl Promoter<'_> {
         let name = node.membership.server.map(|server| server.name).unwrap_or_default();
         if self.args.node_name.as_ref() != Some(&name) {
             let message = format!("{} has become the node {name}", quoted(dir.as_os_str()));
-            let failure = Failure::new(Exit::Precondition, "cluster_member", message);
+            let failure = Failure::new(StableCode::ClusterMember, message);
             return Err(failure.hint(start_line(dir, &name)).into());
         }
         self.report(&plan, Occasion::Repetition)?.print(out)?;

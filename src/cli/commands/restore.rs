@@ -22,6 +22,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::retention_notes::note_restored_retention;
 use crate::cli::system::{log_dir, rescue};
+use crate::error::StableCode;
 use crate::log::LogName;
 use crate::log::copies::backup::is_incomplete;
 
@@ -127,7 +128,7 @@ pub(crate) fn run(
     note_restored_retention(context);
     match rescue::check_intact(from) {
         // The restore has warned of such a log.
-        Err(failure) if args.accept_loss && failure.code == "log_missing" => {}
+        Err(failure) if args.accept_loss && failure.code == StableCode::LogMissing => {}
         checked => checked.map_err(|failure| failure.about(from))?,
     }
     note_promotion(context);
@@ -147,9 +148,9 @@ fn note_promotion(context: &Context) {
 
 /// Replaces hints that would be taken to be about the directory of `--dir`.
 fn explain(failure: Failure, from: &Path, to: &Path) -> Failure {
-    match &*failure.code {
-        "no_such_log" if !is_incomplete(to) => failure.hint("name the DEST of a `backup`"),
-        losses::CODE => failure,
+    match failure.code {
+        StableCode::NoSuchLog if !is_incomplete(to) => failure.hint("name the DEST of a `backup`"),
+        StableCode::BackupLacksRecords => failure,
         _ if failure.exit == Exit::Damaged && is_incomplete(to) => failure.hint(format!(
             "`proglog -d {} verify --all` lists the damage: repair it there and run this again, or accept the copy \
              without the records, logs and cursors that it lacks, with `proglog -d {} repair --yes --accept-loss`",

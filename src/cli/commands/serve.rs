@@ -440,5 +440,5 @@ fn expiry(tls: Arc<ServerTls>) -> impl Fn() -> Option<SystemTime> {
 
 fn not_closed(error: &ServiceError) -> Failure {
     let message = format!("closing the log failed: {error}");
-    Failure::new(Exit::Failed, error.code(), message).hint(error.hint())
+    Failure::new(error.code.clone(), message).exit(Exit::Failed).hint(error.hint())
 }

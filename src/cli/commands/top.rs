@@ -22,7 +22,6 @@ use std::time::Duration;
 
 use clap::Args;
 
-use self::sample::STARTING;
 use self::source::{SampleSource, WatchTarget};
 use self::view::View;
 use crate::cli::parsing::log_target::LogTarget;
@@ -32,6 +31,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::signals::stop_flag;
+use crate::error::StableCode;
 use crate::log::LogName;
 use crate::text::time::parse_duration;
 use crate::text::values::parse_positive;
@@ -139,7 +139,9 @@ pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> any
     // If the first sample fails, that is an error, unless the server is just starting. Later failures are shown, since
     // the server may come back.
     view.take(match first {
-        Err(failure) if ![STARTING, "access_unconfirmed"].contains(&&*failure.code) => {
+        Err(failure)
+            if ![StableCode::Starting, StableCode::AccessUnconfirmed].contains(&failure.code) =>
+        {
             return Err(failure.into());
         }
         first => first,

@@ -19,6 +19,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result};
 use crate::cli::target::Target;
+use crate::error::StableCode;
 use crate::log::{CatalogError, LogError, LogName, MAX_PARTITIONS, TopicSummary};
 
 const MOVED_KEYS: &str = "each partition is compacted on its own: a key that moves to another one keeps its old value, \
@@ -146,7 +147,7 @@ fn check(command: &TopicsCommand) -> Result<(), Failure> {
 /// Adds the commands that get a hole out of the way.
 fn advise(failure: Failure, topic: &LogName) -> Failure {
     let missing = || topic.partition(failure.fields.get("partition")?.as_i64()?.try_into().ok()?);
-    match missing().filter(|_| failure.code == "topic_has_hole") {
+    match missing().filter(|_| failure.code == StableCode::TopicHasHole) {
         Some(log) => failure.hint(format!(
             "`proglog topics describe {topic}` shows them, and `proglog logs create {log}` fills the hole"
         )),

@@ -14,6 +14,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::error::StableCode;
 
 const DETAILS: &str = "\
 A producer of Kafka's clients names itself by a transactional id. While its transaction is open, the
@@ -111,9 +112,9 @@ pub(crate) fn run(
 
 /// Suggests the same command for the server, if a directory rejects it because it belongs to one.
 fn through_server(failure: Failure, verb: &str, id: Option<&str>) -> Failure {
-    let advice = match &*failure.code {
-        "in_use" => "if a server has the directory, ask it",
-        "cluster_member" => "ask a running node",
+    let advice = match failure.code {
+        StableCode::InUse => "if a server has the directory, ask it",
+        StableCode::ClusterMember => "ask a running node",
         _ => return failure,
     };
     let id = id.map_or_else(String::new, |id| {

@@ -15,6 +15,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, print_result};
+use crate::error::StableCode;
 use crate::security::syntax::users_file::check_user_name;
 use crate::security::{new_user, random};
 use crate::text::printable::printable;
@@ -187,8 +188,7 @@ fn remove_from_file(name: &str, path: &Path) -> Result<(), Failure> {
     edit::update(path, |users| {
         users.remove(name).then_some(()).ok_or_else(|| {
             let message = format!("{} has no user `{name}`", path.display());
-            // Command error `no_such_user`: The user doesn't exist. `proglog users list` shows those that do.
-            Failure::new(Exit::Failed, "no_such_user", message)
+            Failure::new(StableCode::NoSuchUser, message)
                 .hint("`proglog users list` shows the names; for a stored user, use --kafka")
         })
     })

@@ -15,6 +15,7 @@ use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::client::kafka::{FlagCredentials, FlagLogin};
 use crate::client::{ClientConfig, ClientError, LogStatus, RetryConfig, Token};
+use crate::error::StableCode;
 use crate::log::LogName;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
 use crate::security::{Password, PasswordError};
@@ -129,7 +130,7 @@ impl AuthArgs {
         let identity = identity.map(|(cert, key)| IdentityFiles { cert, key });
         let options = ClientTlsOptions { ca, identity, server_name: self.tls_server_name.clone() };
         let tls = ClientTls::load(options);
-        let tls = tls.map_err(|error| Failure::new(Exit::Usage, "tls", error.to_string()))?;
+        let tls = tls.map_err(|error| Failure::new(StableCode::Tls, error.to_string()))?;
         Ok(Some(Arc::new(tls)))
     }
 
@@ -148,7 +149,9 @@ impl AuthArgs {
             (None, Some(token)) => Token::fixed(&token),
             (None, None) => return Ok(None),
         };
-        token.map(Some).map_err(|error| Failure::new(Exit::Usage, "token", error.to_string()))
+        token
+            .map(Some)
+            .map_err(|error| Failure::new(StableCode::Token, error.to_string()).exit(Exit::Usage))
     }
 
     /// Passes the password of `--user` to one of two functions, depending on where it is.
@@ -169,7 +172,7 @@ impl AuthArgs {
                 return Err(Failure::usage("--user needs a password").hint(hint));
             }
         };
-        password.map_err(|error| Failure::new(Exit::Usage, "password", error.to_string()))
+        password.map_err(|error| Failure::new(StableCode::Password, error.to_string()))
     }
 }
 
@@ -269,7 +272,7 @@ impl ServerArgs {
             times,
         );
         connected.map_err(|mut failure| {
-            let may_be_starting = failure.code == "unavailable"
+            let may_be_starting = failure.code == StableCode::Unavailable
                 && !failure.message.contains(crate::client::EXPECTS_TLS);
             if may_be_starting && self.retry_for.is_none() {
                 let hint = failure.hint.get_or_insert_default();

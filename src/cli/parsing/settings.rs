@@ -33,6 +33,7 @@ pub(crate) use self::sources::{Setting, SettingSource, Settings};
 use super::missing;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 /// The subcommand that takes settings only from its command line, so that nothing points it at real data.
 const ISOLATED: &str = "dev";
@@ -219,7 +220,7 @@ impl ConfigReader<'_> {
     fn failure(&self, span: Range<usize>, message: &str) -> Failure {
         let line = self.line(&span);
         let path = self.path.display().to_string();
-        Failure::new(Exit::Usage, "config", format!("{path}, line {line}: {message}"))
+        Failure::new(StableCode::Config, format!("{path}, line {line}: {message}"))
             .field("path", path)
             .field("line", line as u64)
     }

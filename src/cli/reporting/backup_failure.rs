@@ -12,11 +12,11 @@ use crate::backup::KafkaCopyError;
 use crate::backup::{BackupError, Lack, SourceError};
 #[cfg(feature = "program")]
 use crate::client::kafka::KafkaErrorKind;
+use crate::error::ErrorClass;
 use crate::log::copies::backup::MAX_GAP_RECORDS;
 #[cfg(feature = "program")]
 use crate::log::copies::backup::kafka_record::Unstorable;
 use crate::log::{LogError, LogName, Offset};
-use crate::text::error_class::ErrorClass;
 use crate::text::words::offset_range;
 
 const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new one in \
@@ -24,8 +24,7 @@ const NEW_BACKUP: &str = "check that this is the right source. If it is, keep th
 
 impl From<&BackupError> for Failure {
     fn from(error: &BackupError) -> Failure {
-        let mut failure =
-            Failure::new(error.class().into(), error.code().to_owned(), error.to_string());
+        let mut failure = Failure::new(error.code(), error.to_string()).exit(error.class().into());
         failure.hint = hint(error);
         failure = with_fields(failure, error);
         match error.log() {
@@ -188,7 +187,7 @@ fn hint_for_lost_start(log: &LogName, source_start: Offset) -> String {
 
 /// An error in the backup's own files gets other hints than usual, because those would refer to the source.
 fn hint_for_destination(error: &LogError, backup: &Path) -> Option<String> {
-    if ErrorClass::of(error) == ErrorClass::Damaged {
+    if error.class() == ErrorClass::Damaged {
         return Some(format!(
             "the backup is damaged, so keep it, and begin a new one in another directory. `proglog -d {} verify --all` \
              lists the damage",

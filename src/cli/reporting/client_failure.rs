@@ -3,9 +3,8 @@
 
 use std::fmt::Display;
 
-use super::exit::Exit;
 use super::failure::Failure;
-use super::log_failure::{exit_by_code, hint_by_code};
+use super::log_failure::hint_by_code;
 use crate::client::{ClientError, EXPECTS_TLS, Refusal};
 use crate::security::CredentialKind;
 
@@ -35,13 +34,10 @@ pub(crate) fn for_bench(failure: Failure) -> Failure {
 
 impl From<&ClientError> for Failure {
     fn from(error: &ClientError) -> Failure {
-        let exit = match error {
-            ClientError::Refused(refusal) => return from_refusal(refusal),
-            ClientError::BadAddress { .. } | ClientError::InsecureToken { .. } => Exit::Usage,
-            _ => Exit::Failed,
-        };
-        let failure =
-            Failure::new(exit, error.code().to_owned(), error.to_string()).hint(error.hint());
+        if let ClientError::Refused(refusal) = error {
+            return from_refusal(refusal);
+        }
+        let failure = Failure::new(error.stable_code(), error.to_string()).hint(error.hint());
         match error {
             ClientError::OutcomeUnknown { n_records, .. } => {
                 failure.field("records", *n_records as u64)
@@ -57,35 +53,22 @@ impl From<&ClientError> for Failure {
 }
 
 fn from_refusal(refusal: &Refusal) -> Failure {
-    let Refusal { code, message, numbers, .. } = refusal;
-    let mut failure = Failure::new(exit_by_code(code), code.clone(), message.clone());
+    let Refusal { message, numbers, resource, .. } = refusal;
+    let mut failure = Failure::new(refusal.stable_code(), message.clone());
     failure.fields.extend(numbers.iter().map(|(name, number)| (name.clone(), (*number).into())));
     let own_hint = Some(hint_with_flags(&refusal.hint).to_owned()).filter(|hint| !hint.is_empty());
-    failure.hint = hint_by_code(code, message, &failure.fields).or(own_hint);
+    failure.hint = hint_by_code(&failure.code, resource.as_deref(), &failure.fields).or(own_hint);
     failure
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::{LogError, Offset};
-    use crate::service::ServiceError;
+    use crate::cli::reporting::exit::Exit;
+    use crate::log::{CatalogError, LogError, Offset};
 
     fn rejected(refusal: Refusal) -> Failure {
         Failure::from(&ClientError::Refused(Box::new(refusal)))
-    }
-
-    /// The response of a server whose log fails like this.
-    fn response(error: &LogError) -> Refusal {
-        let error = ServiceError::from(error.clone());
-        let numbers = error.numbers().into_iter().map(|(name, n)| (name.to_owned(), n)).collect();
-        Refusal {
-            code: error.code().to_owned(),
-            message: error.to_string(),
-            hint: error.hint().to_owned(),
-            numbers,
-            retry_after: None,
-        }
     }
 
     #[test]
@@ -97,8 +80,9 @@ mod tests {
             LogError::OutOfRange { offset, lowest, next },
             LogError::OutOfRange { offset, lowest: next, next },
             LogError::OffsetMismatch { expected: offset, next },
+            CatalogError::GroupActive { name: "my `group`".to_owned(), n_members: 1 }.into(),
         ] {
-            let remote = rejected(response(&error));
+            let remote = rejected(Refusal::of(&error.clone().into()));
             let local = Failure::from(&error);
             assert_eq!((remote.exit, remote.code), (local.exit, local.code));
             assert_eq!((remote.message, remote.hint), (local.message, local.hint));

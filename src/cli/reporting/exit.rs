@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT};
 
-use crate::text::error_class::ErrorClass;
+use crate::error::ErrorClass;
 
 /// The exit code of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

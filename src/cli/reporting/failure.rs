@@ -1,6 +1,5 @@
 //! Turns any error into the one report that the user gets: text, or a JSON document with `--output json`.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::io::{self, Write};
 use std::path::Path;
@@ -11,6 +10,7 @@ use serde_json::{Map, Value};
 use super::exit::Exit;
 use super::output::{OutputFormat, print_json};
 use super::suggestions::{PlaceFlags, Scope, complete, without_passwords};
+use crate::error::StableCode;
 use crate::log::LogError;
 use crate::text::printable::printable;
 
@@ -19,7 +19,7 @@ use crate::text::printable::printable;
 pub(crate) struct Failure {
     #[serde(skip)]
     pub(crate) exit: Exit,
-    pub(crate) code: Cow<'static, str>,
+    pub(crate) code: StableCode,
     pub(crate) message: String,
     pub(crate) hint: Option<String>,
     #[serde(flatten)]
@@ -34,27 +34,30 @@ struct ErrorDocument<'a> {
 
 /// The failure of a system call. `action` completes "can't".
 pub(crate) fn failed(action: &str, error: &io::Error) -> Failure {
-    Failure::new(Exit::Failed, "io", format!("can't {action}: {error}"))
+    Failure::new(StableCode::Io, format!("can't {action}: {error}"))
 }
 
 impl Failure {
-    pub(crate) fn new(
-        exit: Exit,
-        code: impl Into<Cow<'static, str>>,
-        message: impl Into<String>,
-    ) -> Failure {
-        Failure { exit, code: code.into(), message: message.into(), hint: None, fields: Map::new() }
+    /// A failure with the exit code of its class.
+    pub(crate) fn new(code: StableCode, message: impl Into<String>) -> Failure {
+        let exit = code.row().class.into();
+        Failure { exit, code, message: message.into(), hint: None, fields: Map::new() }
+    }
+
+    /// Replaces the exit code, where the circumstances put an error into another class than its code has.
+    pub(crate) fn exit(self, exit: Exit) -> Failure {
+        Failure { exit, ..self }
     }
 
     /// A mistake in the command line, the environment or the configuration file.
     pub(crate) fn usage(message: impl Into<String>) -> Failure {
-        Failure::new(Exit::Usage, "usage", message)
+        Failure::new(StableCode::Usage, message)
     }
 
     /// A failed system call on a file that isn't part of a log.
     pub(crate) fn io(action: &str, path: &Path, source: &io::Error) -> Failure {
         let message = format!("can't {action} {}: {source}", path.display());
-        Failure::new(Exit::Failed, "io", message).field("path", path.display().to_string())
+        Failure::new(StableCode::Io, message).field("path", path.display().to_string())
     }
 
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Failure {
@@ -71,7 +74,14 @@ impl Failure {
 
     /// Puts a warning before the hint, if a server may have made a change although its call has failed.
     pub(crate) fn warn_if_unknown(self, warning: &str) -> Failure {
-        if !["unavailable", "deadline", "protocol", "answer_lost"].contains(&&*self.code) {
+        if ![
+            StableCode::Unavailable,
+            StableCode::Deadline,
+            StableCode::Protocol,
+            StableCode::AnswerLost,
+        ]
+        .contains(&self.code)
+        {
             return self;
         }
         let hint =
@@ -98,9 +108,9 @@ impl Failure {
             Some(source) if source.kind() == io::ErrorKind::BrokenPipe => None,
             Some(_) => {
                 let message = format!("can't write to standard output: {error:#}");
-                Some(Failure::new(Exit::Failed, "io", message))
+                Some(Failure::new(StableCode::Io, message))
             }
-            None => Some(Failure::new(Exit::Failed, "internal", format!("{error:#}"))),
+            None => Some(Failure::new(StableCode::Internal, format!("{error:#}"))),
         }
     }
 

@@ -5,23 +5,21 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::exit::Exit;
 use super::failure::Failure;
 use super::node_advice;
 use super::suggestions::fill_name;
-use crate::log::{CatalogError, LogError, LogName};
-use crate::text::error_class::ErrorClass;
+use crate::error::StableCode;
+use crate::log::{CatalogError, LogError};
 
 /// The hint for a record that exceeds a limit which this command line can raise.
 pub(crate) const RAISE_RECORD_LIMIT: &str = "raise --max-record-bytes if it is meant to fit";
 
 impl From<&LogError> for Failure {
     fn from(error: &LogError) -> Failure {
-        let code = error.code();
+        let code = error.stable_code();
         let fields = fields(error);
-        let message = error.to_string();
-        let hint = hint(error).or_else(|| hint_by_code(code, &message, &fields));
-        Failure { exit: ErrorClass::of(error).into(), code: code.into(), message, hint, fields }
+        let hint = hint(error).or_else(|| hint_by_code(&code, error.resource(), &fields));
+        Failure { exit: error.class().into(), code, message: error.to_string(), hint, fields }
     }
 }
 
@@ -31,65 +29,30 @@ impl From<LogError> for Failure {
     }
 }
 
-/// The exit code for a failure of a log, which a directory and a server name by the same codes.
-pub(crate) fn exit_by_code(code: &str) -> Exit {
-    ErrorClass::of_code(code).into()
-}
-
 /// Explains an offset before the start of a log.
 pub(crate) const REMOVED: &str =
     "retention or a truncation has removed that record, perhaps while this command ran";
 
-/// The hint for a request that an open transaction is in the way of.
-const END_TRANSACTION: &str = "`proglog transactions list` shows the open transactions; wait until they have ended, or \
-                               end one with `proglog transactions abort ID`";
-
-/// The hint for an error code that a directory and a server have in common.
+/// The hint for an error code that a directory and a server have in common. `resource` is what the error is about.
 pub(crate) fn hint_by_code(
-    code: &str,
-    message: &str,
+    code: &StableCode,
+    resource: Option<&str>,
     fields: &Map<String, Value>,
 ) -> Option<String> {
-    let named = |hint: &str| Some(fill_name(hint, name_in(message).as_deref().unwrap_or("NAME")));
     let next = fields.get("next");
     match code {
-        "offset_out_of_range" if next.is_some() && next == fields.get("lowest") => {
+        StableCode::OffsetOutOfRange if next.is_some() && next == fields.get("lowest") => {
             Some("the log is empty".into())
         }
-        "offset_out_of_range" if is_before_start(fields) => {
+        StableCode::OffsetOutOfRange if is_before_start(fields) => {
             Some(format!("{REMOVED}; `proglog info` shows what the log holds"))
         }
-        "offset_out_of_range" => Some("`proglog info` shows what the log holds".into()),
-        "no_such_log" => named(
-            "`proglog logs list` shows the logs, and `proglog logs create NAME` creates this one",
-        ),
-        "evicted" => Some("only the server reads evicted records: add --server HOST:PORT".into()),
-        "log_exists" => named("`proglog logs set NAME` changes its settings"),
-        "no_such_topic" => named(
-            "`proglog topics list` shows the topics, and `proglog topics create NAME` creates this one",
-        ),
-        "topic_exists" => named("`proglog topics set NAME` changes its partitions and settings"),
-        "bad_partitions" => Some(
-            "choose a number in that range; `topics set` adds partitions, and removes none".into(),
-        ),
-        "no_such_cursor" => Some("`proglog cursors list` shows those of the log".into()),
-        "cursor_mismatch" => {
-            Some("another reader has changed it; `proglog cursors list` shows where it is".into())
+        StableCode::GroupActive
+            if fields.get("members").is_some_and(|n_members| *n_members == 0) =>
+        {
+            hint_by_code(&StableCode::TransactionOpen, None, fields)
         }
-        "no_such_group" => Some("`proglog groups list` shows the groups".into()),
-        "no_such_offset" => named("`proglog groups describe NAME` shows its offsets"),
-        "no_such_transaction" | "transaction_not_open" => {
-            Some("`proglog transactions list` shows the open transactions".into())
-        }
-        "transaction_open" => Some(END_TRANSACTION.into()),
-        "group_active" if fields.get("members").is_some_and(|n_members| *n_members == 0) => {
-            Some(END_TRANSACTION.into())
-        }
-        "group_active" => named(
-            "stop its consumers, which `proglog groups describe NAME` shows; if they are gone for good, \
-             `groups reset` and `groups delete` take --force",
-        ),
-        "offset_mismatch" => {
+        StableCode::OffsetMismatch => {
             let expected = fields.get("expected")?.as_u64()?;
             let next = next?.as_u64()?;
             Some(match expected < next {
@@ -102,21 +65,13 @@ pub(crate) fn hint_by_code(
                     .into(),
             })
         }
-        _ => None,
+        _ => Some(fill_name(code.row().command_hint?, resource.unwrap_or("NAME"))),
     }
 }
 
 fn is_before_start(fields: &Map<String, Value>) -> bool {
     let number = |name| fields.get(name).and_then(Value::as_u64);
     number("offset").zip(number("lowest")).is_some_and(|(offset, lowest)| offset < lowest)
-}
-
-/// The group, the log or the topic that a message is about. A server's rejection has that name nowhere else.
-fn name_in(message: &str) -> Option<String> {
-    match message.strip_prefix("group ") {
-        Some(rest) => serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok(),
-        None => LogName::new(message.split('`').nth(1)?).ok().map(|name| name.to_string()),
-    }
 }
 
 /// The hint for a failure of a log in a directory.
@@ -262,13 +217,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::reporting::exit::Exit;
     use crate::log::Offset;
 
     #[test]
     fn the_range_is_reported_to_people_and_programs() {
         let error = LogError::OutOfRange { offset: Offset(9), lowest: Offset(2), next: Offset(5) };
         let failure = Failure::from(&error);
-        assert_eq!((failure.exit, &*failure.code), (Exit::NotInLog, "offset_out_of_range"));
+        assert_eq!((failure.exit, failure.code.name()), (Exit::NotInLog, "offset_out_of_range"));
         assert_eq!(Value::from(failure.fields), json!({"offset": 9, "lowest": 2, "next": 5}));
         assert!(failure.hint.is_some_and(|hint| hint.contains("proglog info")));
     }

@@ -8,9 +8,9 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 
 use super::stop::{CHECK_INTERVAL, Stop};
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
+use crate::error::StableCode;
 use crate::log::{LogEntry, LogError, LogName};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, resolve};
@@ -118,7 +118,5 @@ pub(crate) fn resolve_on_server(
 /// A runtime with one worker thread, which keeps the connection alive while the program waits for input.
 pub(crate) fn runtime() -> Result<Runtime, Failure> {
     let built = Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    built.map_err(|error| {
-        Failure::new(Exit::Failed, "io", format!("can't start the runtime: {error}"))
-    })
+    built.map_err(|error| Failure::new(StableCode::Io, format!("can't start the runtime: {error}")))
 }

@@ -14,8 +14,8 @@ use rustix::process::geteuid;
 use signal_hook::low_level::emulate_default_handler;
 
 use super::signals::on_stop;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::text::words::binary_bytes;
 
@@ -52,7 +52,7 @@ impl DownloadFolder {
                 binary_bytes(free_bytes),
                 parent.display()
             );
-            return Err(Failure::new(Exit::Failed, "disk_full", message).hint(ELSEWHERE));
+            return Err(Failure::new(StableCode::DiskFull, message).hint(ELSEWHERE));
         }
 
         let path = parent.join(format!("{PREFIX}{:016x}", fastrand::u64(..)));

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, quoted};
+use crate::error::StableCode;
 use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::node::wal::MemberLog;
 use crate::log::{self, CatalogReader, LogError, LogReader};
@@ -53,7 +54,7 @@ pub(crate) fn check_complete(dir: &Path) -> Result<(), Failure> {
     let name = dir.display();
     let message =
         format!("the copy into {name} hasn't finished: records, logs and cursors may be missing");
-    Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
+    Err(Failure::new(StableCode::IncompleteCopy, message)
         .hint(finish_copy(dir))
         .field("dir", name.to_string()))
 }
@@ -65,7 +66,7 @@ pub(crate) fn check_not_half_promoted(dir: &Path) -> Result<(), Failure> {
     }
     let name = dir.display();
     let message = format!("the promotion of {name} hasn't finished");
-    Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
+    Err(Failure::new(StableCode::IncompleteCopy, message)
         .hint(finish_copy(dir))
         .field("dir", name.to_string()))
 }
@@ -118,7 +119,7 @@ pub(crate) fn failure(dir: &Path) -> Failure {
     let name = dir.display();
     if CatalogReader::open(dir).is_ok_and(|reader| reader.is_backup()) {
         let message = format!("the segments of the default log are missing from the backup {name}");
-        return Failure::new(Exit::Damaged, "log_missing", message).hint(
+        return Failure::new(StableCode::LogMissing, message).hint(
             "put those files back, or run the backup again while its source has the records",
         );
     }
@@ -144,7 +145,10 @@ pub(crate) fn failure(dir: &Path) -> Failure {
             format!("name the one that you mean, such as --dir {}", quoted(first.as_os_str())),
         ),
     };
-    Failure::new(Exit::Failed, "no_such_log", message).hint(hint).field("dir", name.to_string())
+    Failure::new(StableCode::NoSuchLog, message)
+        .exit(Exit::Failed)
+        .hint(hint)
+        .field("dir", name.to_string())
 }
 
 /// The subdirectories that hold a log. One that can't be read is skipped.

@@ -3,14 +3,14 @@
 use std::ops::Range;
 use std::path::Path;
 
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::ErrorClass;
+use crate::error::StableCode;
 use crate::log::{CatalogReader, LogError, LogName, Offset};
-use crate::text::error_class::ErrorClass;
 use crate::text::words::offset_range;
 
 fn is_damage(error: &LogError) -> bool {
-    ErrorClass::of(error) == ErrorClass::Damaged
+    error.class() == ErrorClass::Damaged
 }
 
 /// Fails if the directory's catalog or checkpoint is damaged, or shows that records are missing. A command calls this
@@ -44,5 +44,5 @@ pub(crate) fn lost_keys(log: &LogName, lost: &Range<Offset>) -> Failure {
          {log}`",
         lost.end
     );
-    Failure::new(Exit::Damaged, "damaged", message).hint(hint).field("log", log.as_str())
+    Failure::new(StableCode::Damaged, message).hint(hint).field("log", log.as_str())
 }

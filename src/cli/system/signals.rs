@@ -9,8 +9,8 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGXFSZ};
 use signal_hook::flag;
 use signal_hook::iterator::Signals;
 
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 /// Catches SIGXFSZ, with which the system kills a process that writes past `ulimit -f`. With the signal caught, the
 /// write fails and the error is reported.
@@ -80,5 +80,5 @@ const fn mask_of(signal: i32) -> u64 {
 }
 
 fn failed(error: &io::Error) -> Failure {
-    Failure::new(Exit::Failed, "io", format!("can't watch for signals: {error}"))
+    Failure::new(StableCode::Io, format!("can't watch for signals: {error}"))
 }

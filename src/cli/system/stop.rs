@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::signals::on_stop;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 /// How often a wait looks for a signal.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -29,7 +30,8 @@ impl Stop {
             0 => Ok(()),
             signal => {
                 let message = "the copy was stopped by a signal";
-                Err(Failure::new(Exit::by_signal(signal), "interrupted", message)
+                Err(Failure::new(StableCode::Interrupted, message)
+                    .exit(Exit::by_signal(signal))
                     .hint("the same command continues it"))
             }
         }

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use super::log_dir::finish_copy;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::suggestions::fill_name;
+use crate::error::StableCode;
 use crate::log::{CatalogReader, LogEntry, Offset};
 
 /// Fails if a directory has a topic whose first copy hasn't finished, and warns if it is a backup that ends before
@@ -37,7 +37,7 @@ pub(crate) fn check(reader: &CatalogReader, dir: &Path, log: &LogEntry) -> Resul
         "the copy of topic {topic} in {} is unfinished: partitions, records and cursors may be missing",
         dir.display()
     );
-    Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
+    Err(Failure::new(StableCode::IncompleteCopy, message)
         .hint(finish_copy(dir))
         .field("topic", topic))
 }
@@ -65,7 +65,7 @@ pub(crate) fn check_end(
         quoted(dir.as_os_str()),
         log.name
     );
-    Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
+    Err(Failure::new(StableCode::IncompleteCopy, message)
         .hint(fill_name(&hint, &cursor.name))
         .field("topic", log.name.topic()))
 }

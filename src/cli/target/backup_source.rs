@@ -7,9 +7,9 @@ use std::path::Path;
 use super::Target;
 use super::directory::Directory;
 use crate::backup::{BackupError, Bounds, Cut, Source};
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
+use crate::error::StableCode;
 use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
@@ -28,12 +28,12 @@ impl Target {
 
     /// Tells a default log that has lost all segments, and has only its bounds left, from a directory without a log.
     fn explain_absence(&self, log: &LogEntry, failure: Failure) -> Failure {
-        let is_absent = log.name.is_default() && failure.code == "no_such_log";
+        let is_absent = log.name.is_default() && failure.code == StableCode::NoSuchLog;
         match self.root() {
             Some(root) if is_absent && log_dir::is_log(root) => {
                 let message =
                     format!("the segments of the default log are missing from {}", root.display());
-                Failure::new(Exit::Damaged, "log_missing", message).hint("put those files back")
+                Failure::new(StableCode::LogMissing, message).hint("put those files back")
             }
             _ => failure,
         }

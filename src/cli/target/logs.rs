@@ -3,6 +3,7 @@
 use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 use crate::log::{
     Catalog, LogConfig, LogEntry, LogError, LogName, LogSet, LogSettings, LogSummary,
     SettingsChange,
@@ -57,7 +58,7 @@ impl Target {
                 let summary = server.call(server.client.describe_log(&log.name))?;
                 let Some(error) = summary.packs_error else { return Ok(summary) };
                 let message = format!("the server can't read the files of {}: {error}", log.name);
-                Err(Failure::new(crate::cli::reporting::exit::Exit::Failed, "io", message))
+                Err(Failure::new(StableCode::Io, message))
             }
         }
     }

@@ -10,6 +10,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::{reporting::exit::Exit, system::blocking_client::resolve_on_server};
 #[cfg(feature = "program")]
 use crate::client::LogStatus;
+use crate::error::StableCode;
 use crate::log::{FrameForm, Frames, LogEntry, LogError, LogSummary, Offset, ReadStop};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadRange, resolve_in_directory};
@@ -106,9 +107,9 @@ impl Target {
                 let status = server.call(server.of(log).info(&[]))?;
                 let stop = status.stop();
                 let LogStatus { append_offset, first_lost, .. } = status;
-                let damage = status.refusal.filter(|(code, _)| code == "damaged");
-                let damage = damage.map(|(code, message)| {
-                    Failure::new(Exit::Damaged, code, message)
+                let damage = status.refusal.filter(|(code, _)| code == StableCode::Damaged.name());
+                let damage = damage.map(|(_, message)| {
+                    Failure::new(StableCode::Damaged, message)
                         .hint("`proglog verify` says what to do, and works while the server runs")
                 });
                 let offsets = status.lowest..status.next;

@@ -10,6 +10,7 @@ use super::logs::entry_of;
 use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
 use crate::client::{Client, RetryConfig};
+use crate::error::StableCode;
 use crate::log::{
     LogEntry, LogError, LogName, LogSettings, SettingsChange, TopicAction, TopicChange,
     TopicSummary,
@@ -75,7 +76,7 @@ impl Target {
             Target::Server(_) => self.topic(name).map(|it| it.logs.iter().map(entry_of).collect()),
         };
         match logs {
-            Err(failure) if failure.code == "no_such_topic" => self.logs(Some(name)),
+            Err(failure) if failure.code == StableCode::NoSuchTopic => self.logs(Some(name)),
             logs => logs,
         }
     }
@@ -148,7 +149,7 @@ async fn has_further_partitions(client: &Client, topic: &LogName) -> bool {
     let Some(second) = topic.partition(1) else { return false };
     match client.describe_log(&second).await {
         // There may be logs behind a hole.
-        Err(error) if error.code() == "no_such_log" => {
+        Err(error) if error.stable_code() == StableCode::NoSuchLog => {
             client.describe_topic(topic).await.is_ok_and(|topic| topic.logs.len() > 1)
         }
         described => described.is_ok(),

@@ -6,6 +6,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::client::{AppenderConfig, Client, ClientError};
+use crate::error::StableCode;
 use crate::service::{Appended, Batch, NewRecord, Offset};
 
 /// The longest time that a batch lingers. A year is as good as forever, and doesn't overflow an `Instant`.
@@ -179,5 +180,5 @@ fn acknowledge(part: Vec<QueuedRecord>, appended: &Appended) {
 }
 
 fn is_too_large(error: &ClientError) -> bool {
-    matches!(error.code(), "record_too_large" | "batch_too_large")
+    matches!(error.stable_code(), StableCode::RecordTooLarge | StableCode::BatchTooLarge)
 }

@@ -17,6 +17,7 @@ use crate::cluster::member::clock::ClockCheck;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::no_leader;
+use crate::error::StableCode;
 use crate::log::LogError;
 use crate::service::ServiceError;
 use crate::wire::peers::LeaderCause;
@@ -39,9 +40,9 @@ impl Health {
     }
 
     /// The part whose change wakes subscribers. The numbers in a message change all the time.
-    fn kind(&self) -> [Option<(&'static str, &'static str)>; 2] {
+    fn kind(&self) -> [Option<(&StableCode, &str)>; 2] {
         [&self.rejection, &self.unready]
-            .map(|error| error.as_ref().map(|error| (error.code(), error.hint())))
+            .map(|error| error.as_ref().map(|error| (&error.code, error.hint())))
     }
 }
 
@@ -72,7 +73,7 @@ pub(crate) async fn monitor(
             committed: consensus.committed_end(),
         };
         let unready = readiness.check(rejection.clone(), progress, Instant::now());
-        let unready = is_stopping.then_some(ServiceError::Closed).or(unready);
+        let unready = is_stopping.then(ServiceError::closed).or(unready);
         let unready = unready.or_else(|| lacks_quorum(&member).then(no_leader));
         let unready = unready.or_else(|| cut_off_from_leader(&member));
         let unready = unready.or_else(|| waits_for_vote(&state, &member));
@@ -86,7 +87,7 @@ pub(crate) async fn monitor(
             }
             // The health listener tells a probe only the code, and refers to this log.
             if let (None, Some(reason)) = (&now.unready, &health.unready) {
-                tracing::info!(code = reason.code(), "this node is no longer ready: {reason}");
+                tracing::info!(code = reason.code.name(), "this node is no longer ready: {reason}");
             }
             let has_changed = now.kind() != health.kind();
             *now = health;
@@ -131,7 +132,7 @@ fn lacks_quorum(member: &Member) -> bool {
 fn cut_off_from_leader(member: &Member) -> Option<ServiceError> {
     let leader = member.links.peer_table.get(member.consensus.leader()?)?;
     let cause = format!("its calls don't reach the leader ({})", leader.outage()?.0.error);
-    Some(ServiceError::Failed(LogError::TakesNoPart { cause }))
+    Some(LogError::TakesNoPart { cause }.into())
 }
 
 /// A node that is meant to vote isn't ready before its promotion is complete. Otherwise a rolling update or a
@@ -139,5 +140,5 @@ fn cut_off_from_leader(member: &Member) -> Option<ServiceError> {
 fn waits_for_vote(state: &NodeState, member: &Member) -> Option<ServiceError> {
     let waits = state.config.wants_vote && !member.consensus.is_full_voter();
     let reason = || "it has caught up, but isn't a voter yet".to_owned();
-    waits.then(|| ServiceError::Failed(LogError::WaitsForCluster { reason: reason() }))
+    waits.then(|| ServiceError::from(LogError::WaitsForCluster { reason: reason() }))
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::cluster::member::outcome::no_leader;
+use crate::error::StableCode;
 use crate::log::LogError;
 use crate::service::ServiceError;
 
@@ -52,7 +53,7 @@ impl Readiness {
                     return Some(catching_up());
                 }
             }
-            Some(ServiceError::Failed(LogError::NoLeader)) => {
+            Some(ServiceError { code: StableCode::NoLeader, .. }) => {
                 if self.led_at.is_none_or(|at| now - at > MAX_WAIT) {
                     self.led_at = None;
                     return Some(no_leader());
@@ -81,7 +82,7 @@ impl Readiness {
 }
 
 fn catching_up() -> ServiceError {
-    ServiceError::Failed(LogError::CatchingUp)
+    ServiceError::from(LogError::CatchingUp)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::no_leader;
 use crate::cluster::raft::Consensus;
+use crate::error::StableCode;
 use crate::log::LogError;
 use crate::service::ServiceError;
 
@@ -19,14 +20,14 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) fn find(state: &NodeState, member: &Member) -> Option<ServiceError> {
     let Member { consensus, disk, .. } = member;
     let status = consensus.status();
-    let unavailable = |cause| ServiceError::Failed(LogError::TakesNoPart { cause });
+    let unavailable = |cause| ServiceError::from(LogError::TakesNoPart { cause });
     let disk_full = || consensus.disk_full_as_sole_voter().map(ServiceError::from);
     // A full disk counts as stalled, too: it can stay full for long, so clients should fail over.
     let stalled = || {
         let seconds = consensus.disk_stall()?.as_secs();
-        Some(ServiceError::Failed(LogError::DiskHangs { seconds }))
+        Some(LogError::DiskHangs { seconds }.into())
     };
-    let removed = || state.is_removed().then_some(ServiceError::Failed(LogError::Removed));
+    let removed = || state.is_removed().then(|| LogError::Removed.into());
     let leaderless = || {
         let reason = || other_cluster(member, &status).map_or_else(no_leader, unavailable);
         status.leader.is_none().then(reason)
@@ -52,30 +53,19 @@ pub(crate) async fn probe_free_space(consensus: Consensus) {
 
 /// Whether this node receives no more records either, so that readers should fail over.
 pub(crate) const fn is_final(rejection: &ServiceError) -> bool {
-    let passes = matches!(
-        rejection,
-        ServiceError::Failed(LogError::NoLeader)
-            | ServiceError::DiskNearlyFull { .. }
-            | ServiceError::DiskFull(_)
-    );
-    !passes
+    !matches!(
+        rejection.code,
+        StableCode::NoLeader | StableCode::DiskNearlyFull | StableCode::DiskFull
+    )
 }
 
 /// Logs why this node has begun to reject appends.
 pub(crate) fn report(before: Option<&ServiceError>, rejection: Option<&ServiceError>) {
-    if let Some(ServiceError::Failed(LogError::DiskHangs { .. })) = before {
+    if let Some(LogError::DiskHangs { .. }) = before.and_then(ServiceError::cause) {
         tracing::info!("the disk is no longer stalled");
     }
-    match rejection {
-        // `leader_changes`, `events`, `disk` and `disk_full` log these.
-        None
-        | Some(
-            ServiceError::Failed(LogError::NoLeader)
-            | ServiceError::DiskNearlyFull { .. }
-            | ServiceError::DiskFull(_),
-        ) => {}
-        Some(rejection) => {
-            tracing::error!(code = rejection.code(), "{rejection}; {}", rejection.hint())
-        }
+    // `leader_changes`, `events`, `disk` and `disk_full` log the reasons that pass by themselves.
+    if let Some(rejection) = rejection.filter(|rejection| is_final(rejection)) {
+        tracing::error!(code = rejection.code.name(), "{rejection}; {}", rejection.hint());
     }
 }

@@ -10,6 +10,7 @@ use crate::cluster::member::outcome::no_leader;
 use crate::cluster::member::request::Request;
 use crate::cluster::requests::router::{self, Submission};
 use crate::cluster::requests::{peer_copy, truncation};
+use crate::error::StableCode;
 use crate::log::node::replica::AppliedLog;
 use crate::log::{Durability, Log, LogError, LogId, LogName, Offset, StoredFeature};
 use crate::service::{
@@ -40,16 +41,13 @@ impl ClusterLog {
     /// Reports damage if `error` means that the local copy is unreadable, and returns whether it does.
     fn note_damage(&self, error: &ServiceError) -> bool {
         let replica = self.frontend.member.consensus.replica();
-        match error {
-            ServiceError::Corrupt(corruption) => {
-                replica.note_damage(&self.log, &LogError::Corrupt(corruption.clone()))
-            }
-            ServiceError::Io(error)
-            | ServiceError::Failed(
-                error @ (LogError::NodeDamaged { .. } | LogError::OutcomesDamaged { .. }),
-            ) => replica.note_damage(&self.log, error),
-            _ => return false,
-        }
+        let Some(
+            damage @ (LogError::Corrupt(_) | LogError::Io { .. } | LogError::NodeDamaged { .. }),
+        ) = error.cause()
+        else {
+            return false;
+        };
+        replica.note_damage(&self.log, damage);
         true
     }
 
@@ -109,7 +107,8 @@ impl ClusterLog {
 
         // A damaged stored batch or a lost part of a file has thousands of records, which would take a call each.
         let catalog = member.consensus.replica().catalog();
-        let is_part_lost = matches!(error, ServiceError::Corrupt(found) if found.reason.is_loss());
+        let is_part_lost =
+            matches!(error.cause(), Some(LogError::Corrupt(found)) if found.reason.is_loss());
         if (catalog.uses(StoredFeature::CompressedBatches)
             || catalog.uses(StoredFeature::UncompressedBatches)
             || is_part_lost)
@@ -170,7 +169,7 @@ impl LogCopy for ClusterLog {
         Box::pin(async move {
             match &self.frontend.health.borrow().rejection {
                 // A leader may be elected before the batch's deadline.
-                None | Some(ServiceError::Failed(LogError::NoLeader)) => {}
+                None | Some(ServiceError { code: StableCode::NoLeader, .. }) => {}
                 Some(rejection) => return Err(rejection.clone()),
             }
             // The leader checks this again. But a Kafka connection has to know before it submits its next batch.
@@ -193,7 +192,7 @@ impl LogCopy for ClusterLog {
             let next = self.log.extent().append_offset;
             let member = &self.frontend.member;
             if offset > next {
-                return Err(ServiceError::OutOfRange { offset, lowest: self.log_start(), next });
+                return Err(LogError::OutOfRange { offset, lowest: self.log_start(), next }.into());
             }
             let leader = member.consensus.leader().ok_or_else(no_leader)?;
             let lowest =
@@ -214,7 +213,7 @@ impl LogCopy for ClusterLog {
                     if self.log.stable_offset() > offset {
                         return Ok(());
                     }
-                    changes.changed().await.map_err(|_| ServiceError::Closed)?;
+                    changes.changed().await.map_err(|_| ServiceError::closed())?;
                 }
             };
             tokio::select! {

@@ -18,6 +18,7 @@ use crate::cluster::member::outcome::no_leader;
 use crate::cluster::requests::read_index::ReadIndex;
 use crate::cluster::requests::router::{LEADER_WAIT, Router, Submission};
 use crate::cluster::runtime::machine::spawn_blocking;
+use crate::error::StableCode;
 use crate::log::LogError;
 use crate::service::{
     Background, BrokerState, BrokerWatch, LocalLogConfig, Meter, Packing, Queue, Retention,
@@ -130,20 +131,20 @@ impl Frontend {
     ) -> Result<T, ServiceError> {
         match spawn_blocking(work).await {
             Ok(done) => done.map_err(ServiceError::from),
-            Err(error) => Err(ServiceError::Internal { message: error.to_string() }),
+            Err(error) => Err(ServiceError::internal(error)),
         }
     }
 
     /// Waits until this node has applied the leader's read index. Fails at once if it can't catch up any more.
     pub(in crate::cluster) async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
         if self.state.is_removed() {
-            return Err(ServiceError::Failed(LogError::Removed));
+            return Err(LogError::Removed.into());
         }
         let _wait = self.state.vitals.waits.begin_request();
         let rejection = self.health.borrow().rejection.clone();
         match rejection {
             Some(rejection) if rejection::is_final(&rejection) => Err(rejection),
-            Some(rejection @ ServiceError::DiskFull(_))
+            Some(rejection @ ServiceError { code: StableCode::DiskFull, .. })
                 if self.member.consensus.waits_for_free_space() =>
             {
                 Err(rejection)
@@ -159,7 +160,7 @@ impl Frontend {
     /// Returns when this node loses its quorum as the leader, or is removed. Its clients should then look elsewhere.
     async fn newly_cut_off(&self) -> ServiceError {
         BrokerWatch::new(&self.broker_state).newly_cut_off().await;
-        if self.state.is_removed() { ServiceError::Failed(LogError::Removed) } else { no_leader() }
+        if self.state.is_removed() { ServiceError::from(LogError::Removed) } else { no_leader() }
     }
 
     /// Returns once this node gets no more records, with the reason. A tailing reader here would wait forever.
@@ -168,7 +169,7 @@ impl Frontend {
         let is_final = |health: &Health| health.rejection.as_ref().is_some_and(rejection::is_final);
         tokio::select! {
             rejected = health.wait_for(is_final) => {
-                rejected.ok().and_then(|health| health.rejection.clone()).unwrap_or(ServiceError::Closed)
+                rejected.ok().and_then(|health| health.rejection.clone()).unwrap_or_else(ServiceError::closed)
             }
             () = self.partitioned() => no_leader(),
             reason = self.newly_cut_off() => reason,
@@ -179,7 +180,7 @@ impl Frontend {
     async fn partitioned(&self) {
         let mut health = self.health.subscribe();
         let has_no_leader = |health: &Health| {
-            matches!(health.unready, Some(ServiceError::Failed(LogError::NoLeader)))
+            matches!(health.unready, Some(ServiceError { code: StableCode::NoLeader, .. }))
         };
         loop {
             // This fails only if the sender is dropped, which `self` keeps.
@@ -202,8 +203,8 @@ impl Frontend {
         let _ = router.await;
         self.tasks.iter().for_each(JoinHandle::abort);
         self.health.send_modify(|health| {
-            health.rejection = Some(ServiceError::Closed);
-            health.unready = Some(ServiceError::Closed);
+            health.rejection = Some(ServiceError::closed());
+            health.unready = Some(ServiceError::closed());
         });
         self.member.transfer_leadership(peers::LeaderCause::Stopping).await;
         self.member.consensus.close().await.map_err(ServiceError::from)

@@ -74,7 +74,7 @@ impl NodeLogs {
             return self.runtime.block_on(request);
         }
         self.runtime.spawn(request);
-        Err(ServiceError::AnswerLost)
+        Err(ServiceError::answer_lost())
     }
 
     pub(super) fn applied(&self, name: &LogName, id: LogId) -> Result<Arc<AppliedLog>, LogError> {
@@ -302,10 +302,9 @@ impl RetainedLog for NodeLog<'_> {
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
         let log = (self.log.name.clone(), self.log.id);
         let member = self.table.member.clone();
-        match self.table.wait_for(async move { member.truncate_before(log, offset, false).await }) {
-            Ok(lowest) => Ok(lowest),
-            Err(ServiceError::Failed(error)) => Err(error),
-            Err(_) => Err(LogError::NoLeader),
-        }
+        let lowest =
+            self.table.wait_for(async move { member.truncate_before(log, offset, false).await });
+        // An error without a cause comes from another node, so this one no longer leads.
+        lowest.map_err(|error| error.cause().cloned().unwrap_or(LogError::NoLeader))
     }
 }

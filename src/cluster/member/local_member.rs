@@ -238,9 +238,11 @@ impl Member {
         }
         let (info, _) = self.links.peer_table.get(id)?.gossip?;
         let percent = |percent| u8::try_from(percent).unwrap_or(100);
-        (info.disk_percent > 0).then(|| ServiceError::DiskNearlyFull {
-            used_percent: percent(info.disk_percent),
-            low_percent: percent(info.disk_low_percent),
+        (info.disk_percent > 0).then(|| {
+            ServiceError::disk_nearly_full(
+                percent(info.disk_percent),
+                percent(info.disk_low_percent),
+            )
         })
     }
 }

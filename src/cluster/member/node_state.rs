@@ -30,9 +30,7 @@ use crate::log::LogError;
 use crate::log::node::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
 use crate::service::vitals::Vitals;
-use crate::service::{
-    Backend, DiskUse, KafkaAddresses, ServedBucket, ServiceError, fencing_problem,
-};
+use crate::service::{Backend, DiskUse, KafkaAddresses, ServedBucket, fencing_problem};
 use crate::wire::peers::{self, NodeInfo};
 use crate::wire::v1::ServerHealth;
 
@@ -254,12 +252,10 @@ impl NodeState {
 
         let identity = member.consensus.wal().identity();
         let visible = *member.consensus.visible().borrow();
-        let (disk_percent, disk_low_percent) = match member.disk.rejection() {
-            Some(ServiceError::DiskNearlyFull { used_percent, low_percent }) => {
-                (used_percent.into(), low_percent.into())
-            }
-            _ => (0, 0),
-        };
+        let nearly_full = member.disk.rejection();
+        let percent = |name| nearly_full.as_ref().and_then(|error| error.number(name)).unwrap_or(0);
+        let disk_percent = percent("used_percent") as u32;
+        let disk_low_percent = percent("low_percent") as u32;
 
         NodeInfo {
             cluster: identity.cluster,

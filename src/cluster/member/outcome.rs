@@ -1,12 +1,10 @@
 //! The outcome of a request, and its encoding between the leader and the node that forwarded it.
 
 use crate::cluster::raft::ProposeError;
+use crate::error::StableCode;
 use crate::log::access::AccessOutcome;
-use crate::log::{
-    CatalogError, ConfigError, CursorStatus, LogError, Offset, ProducerEpoch, ProducerError,
-    TransactionError,
-};
-use crate::service::ServiceError;
+use crate::log::{CatalogError, CursorStatus, LogError, Offset, ProducerEpoch, TransactionError};
+use crate::service::{ErrorParts, ServiceError};
 use crate::wire::peers::transaction_rejection::Reason;
 use crate::wire::peers::{self, Done, proposal_response};
 
@@ -36,7 +34,7 @@ impl Outcome {
         match self {
             Outcome::Rejected(rejection) => rejection,
             Outcome::NotLeader => no_leader(),
-            _ => ServiceError::AnswerLost,
+            _ => ServiceError::answer_lost(),
         }
     }
 }
@@ -68,10 +66,10 @@ impl From<Outcome> for peers::ProposalResponse {
             }),
             Outcome::NotLeader => Message::NotLeader(Done {}),
             Outcome::Unknown | Outcome::Trimmed(_) => Message::Unknown(Done {}),
-            Outcome::Rejected(ServiceError::OffsetMismatch { next, .. }) => {
-                Message::NextOffset(next.0)
-            }
-            Outcome::Rejected(rejection) => Message::Rejection(to_rejection(&rejection)),
+            Outcome::Rejected(rejection) => match (&rejection.code, rejection.number("next")) {
+                (StableCode::OffsetMismatch, Some(next)) => Message::NextOffset(next),
+                _ => Message::Rejection(to_rejection(&rejection)),
+            },
         };
         peers::ProposalResponse { outcome: Some(message) }
     }
@@ -99,52 +97,56 @@ pub(crate) fn from_response(
             outcomes.map_or(Outcome::Unknown, Outcome::Access)
         }
         Some(Message::NotLeader(Done {})) => Outcome::NotLeader,
-        Some(Message::NextOffset(next)) => Outcome::Rejected(ServiceError::OffsetMismatch {
-            expected: expected.unwrap_or_default(),
-            next: Offset(next),
-        }),
+        Some(Message::NextOffset(next)) => {
+            let expected = expected.unwrap_or_default();
+            Outcome::Rejected(LogError::OffsetMismatch { expected, next: Offset(next) }.into())
+        }
         Some(Message::Rejection(rejection)) => Outcome::Rejected(from_rejection(rejection)),
         Some(Message::Unknown(Done {})) | None => Outcome::Unknown,
     }
 }
 
-pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
-    let name = match rejection {
-        ServiceError::Failed(
-            LogError::Catalog(
-                CatalogError::NoSuchLog { name }
-                | CatalogError::LogExists { name }
-                | CatalogError::LogReplaced { name }
-                | CatalogError::NoSuchTopic { name }
-                | CatalogError::TopicExists { name }
-                | CatalogError::TopicRestoring { name }
-                | CatalogError::TopicReplacing { name }
-                | CatalogError::TopicBusy { name }
-                | CatalogError::TopicPaused { name }
-                | CatalogError::BadRestore { reason: name }
-                | CatalogError::TopicHasHole { name, .. }
-                | CatalogError::NoSuchCursor { name }
-                | CatalogError::NoSuchGroup { name }
-                | CatalogError::GroupActive { name, .. }
-                | CatalogError::CursorMismatch { name, .. },
-            )
-            | LogError::BucketUnavailable { reason: name }
-            | LogError::BucketRejected { reason: name },
-        ) => name.clone(),
-        _ => String::new(),
+pub(crate) fn to_rejection(error: &ServiceError) -> peers::Rejection {
+    let parts = error.parts();
+    let nth = |index: usize| parts.numbers.get(index).map_or(0, |(_, number)| *number);
+    let name = match error.cause() {
+        Some(
+            LogError::Catalog(CatalogError::BadRestore { reason })
+            | LogError::BucketUnavailable { reason }
+            | LogError::BucketRejected { reason },
+        ) => Some(reason),
+        _ => parts.resource.as_ref(),
     };
+    let reason = error.transaction_error().map(to_reason);
+    peers::Rejection {
+        code: error.code.to_string(),
+        message: parts.message.clone(),
+        numbers: parts.numbers.iter().cloned().collect(),
+        transaction: reason.map(|reason| peers::TransactionRejection { reason: Some(reason) }),
+        hint: Some(parts.hint.to_string()),
+        resource: parts.resource.clone(),
+        retry_after: parts.retry_after,
+        number: nth(0),
+        max: nth(1),
+        name: name.cloned().unwrap_or_default(),
+    }
+}
 
-    let numbers = rejection.numbers();
-    let nth = |number: usize| numbers.get(number).map_or(0, |(_, value)| *value);
-    let code = rejection.code().to_owned();
-    let number = nth(0);
-    let max = nth(1);
-    let numbers = numbers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-
-    let message = rejection.to_string();
-    let reason = rejection.transaction_error().map(to_reason);
-    let transaction = reason.map(|reason| peers::TransactionRejection { reason: Some(reason) });
-    peers::Rejection { code, message, number, max, numbers, name, transaction }
+pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
+    // Kafka's clients tell more kinds of these errors apart than there are codes.
+    if let Some(reason) = rejection.transaction.and_then(|transaction| transaction.reason) {
+        return from_reason(reason).into();
+    }
+    let code = StableCode::named(&rejection.code);
+    let parts = ErrorParts {
+        message: rejection.message,
+        hint: rejection.hint.map_or(code.row().hint.into(), Into::into),
+        numbers: rejection.numbers.into_iter().collect(),
+        resource: rejection.resource,
+        retry_after: rejection.retry_after.or(code.row().retry_after),
+        cause: None,
+    };
+    ServiceError::from_parts(code, parts)
 }
 
 fn to_reason(error: &TransactionError) -> Reason {
@@ -179,140 +181,68 @@ fn from_reason(reason: Reason) -> TransactionError {
     }
 }
 
-pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
-    let peers::Rejection { code, message, number, max, numbers, name, transaction } = rejection;
-    if let Some(reason) = transaction.and_then(|transaction| transaction.reason) {
-        return LogError::from(from_reason(reason)).into();
-    }
-
-    let optional = |name| numbers.get(name).copied().map(Offset);
-    let offset = Offset(number);
-    let percent = |number| u8::try_from(number).unwrap_or(100);
-    let small = |number| u32::try_from(number).unwrap_or(u32::MAX);
-    ServiceError::from(match &code[..] {
-        "disk_nearly_full" => {
-            let used_percent = percent(number);
-            return ServiceError::DiskNearlyFull { used_percent, low_percent: percent(max) };
-        }
-        "timestamp_ahead" => {
-            return ServiceError::TimestampAhead { timestamp_us: number, latest_us: max };
-        }
-        "record_too_large" => LogError::RecordTooLarge { bytes: number, max },
-        "batch_too_large" => LogError::BatchTooLarge { bytes: number, max },
-        "reserved_type" => LogError::ReservedType { record_type: small(number) },
-        "key_required" => LogError::KeyRequired { record: number },
-        "empty_batch" => LogError::EmptyBatch,
-        "offset_out_of_range" => LogError::OutOfRange {
-            offset,
-            lowest: Offset(max),
-            next: optional("next").unwrap_or_default(),
-        },
-        "no_such_log" => CatalogError::NoSuchLog { name }.into(),
-        "log_exists" => CatalogError::LogExists { name }.into(),
-        "log_replaced" => CatalogError::LogReplaced { name }.into(),
-        "too_many_logs" => CatalogError::TooManyLogs { max: number }.into(),
-        "no_such_topic" => CatalogError::NoSuchTopic { name }.into(),
-        "topic_exists" => CatalogError::TopicExists { name }.into(),
-        "topic_restoring" => CatalogError::TopicRestoring { name }.into(),
-        "topic_replacing" => CatalogError::TopicReplacing { name }.into(),
-        "topic_busy" => CatalogError::TopicBusy { name }.into(),
-        "topic_paused" => CatalogError::TopicPaused { name }.into(),
-        "bad_restore" => CatalogError::BadRestore { reason: name }.into(),
-        "topic_has_hole" => CatalogError::TopicHasHole { name, partition: small(number) }.into(),
-        "bad_partitions" => {
-            let named = |name| small(numbers.get(name).copied().unwrap_or_default());
-            let requested = named("requested");
-            CatalogError::BadPartitions { requested, min: named("min"), max: named("max") }.into()
-        }
-        "too_many_partitions" => {
-            CatalogError::TooManyPartitions { requested: small(number), free: max }.into()
-        }
-        "catalog_full" => CatalogError::Full { max: number }.into(),
-        "no_such_cursor" => CatalogError::NoSuchCursor { name }.into(),
-        "no_such_group" => CatalogError::NoSuchGroup { name }.into(),
-        "group_active" => CatalogError::GroupActive { name, n_members: number }.into(),
-        "upgrade_needed" => LogError::UpgradeNeeded,
-        // The other settings were checked before the request was forwarded.
-        "bad_log_settings" => CatalogError::BadLogSettings(ConfigError::CompactedAndEvicted).into(),
-        "bucket_unavailable" => LogError::BucketUnavailable { reason: name },
-        "bucket_rejected" => LogError::BucketRejected { reason: name },
-        "bucket_damaged" => LogError::BucketRejected { reason: message },
-        "no_leader" => LogError::NoLeader,
-        "cursor_mismatch" => {
-            let expected = optional("expected");
-            CatalogError::CursorMismatch { name, expected, actual: optional("actual") }.into()
-        }
-        "sequence_reused" => ProducerError::SequenceReused { first_offset: offset }.into(),
-        "producer_unknown" => ProducerError::Unknown { next: offset }.into(),
-        "producer_fenced" => {
-            ProducerError::Fenced { epoch: number.try_into().unwrap_or(u16::MAX) }.into()
-        }
-        "sequence_out_of_order" => {
-            ProducerError::OutOfOrder { sequence: small(number), expected: small(max) }.into()
-        }
-        _ => return ServiceError::Internal { message },
-    })
-}
-
 /// The error of a request that needs a leader while there is none.
 pub(crate) fn no_leader() -> ServiceError {
-    ServiceError::Failed(LogError::NoLeader)
+    ServiceError::from(LogError::NoLeader)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use prost::Message;
+
     use super::*;
+    use crate::testing::failures;
+
+    /// What a follower makes of the bytes that its leader sends.
+    fn forwarded(outcome: Outcome, expected: Option<Offset>) -> Outcome {
+        let bytes = peers::ProposalResponse::from(outcome).encode_to_vec();
+        from_response(peers::ProposalResponse::decode(&*bytes).expect("a response"), expected)
+    }
+
+    /// All that a client can learn of an error.
+    fn seen(error: &ServiceError) -> String {
+        let ErrorParts { message, hint, numbers, resource, retry_after, cause: _ } = error.parts();
+        let numbers = BTreeMap::from_iter(numbers.clone());
+        let transaction = error.transaction_error();
+        format!("{:?}", (&error.code, message, hint, numbers, resource, retry_after, transaction))
+    }
 
     #[test]
-    fn every_outcome_comes_through_whole() {
-        let name = || "a".to_owned();
-        let expected = Offset(3);
-        let errors: [LogError; _] = [
-            LogError::OffsetMismatch { expected, next: Offset(9) },
-            LogError::RecordTooLarge { bytes: 7, max: 5 },
-            LogError::BatchTooLarge { bytes: 7, max: 5 },
-            LogError::ReservedType { record_type: 9 },
-            LogError::EmptyBatch,
-            LogError::KeyRequired { record: 2 },
-            LogError::OutOfRange { offset: Offset(9), lowest: Offset(1), next: Offset(5) },
-            CatalogError::NoSuchLog { name: name() }.into(),
-            CatalogError::LogExists { name: name() }.into(),
-            CatalogError::LogReplaced { name: name() }.into(),
-            CatalogError::TooManyLogs { max: 4 }.into(),
-            CatalogError::NoSuchTopic { name: name() }.into(),
-            CatalogError::TopicExists { name: name() }.into(),
-            CatalogError::TopicRestoring { name: name() }.into(),
-            CatalogError::TopicReplacing { name: name() }.into(),
-            CatalogError::TopicBusy { name: name() }.into(),
-            CatalogError::TopicPaused { name: name() }.into(),
-            CatalogError::BadRestore { reason: name() }.into(),
-            CatalogError::TopicHasHole { name: name(), partition: 2 }.into(),
-            CatalogError::BadPartitions { requested: 1, min: 2, max: 3 }.into(),
-            CatalogError::TooManyPartitions { requested: 3, free: 2 }.into(),
-            CatalogError::Full { max: 4 }.into(),
-            CatalogError::NoSuchCursor { name: name() }.into(),
-            CatalogError::CursorMismatch { name: name(), expected: None, actual: Some(Offset(0)) }
-                .into(),
-            CatalogError::NoSuchGroup { name: name() }.into(),
-            CatalogError::GroupActive { name: name(), n_members: 2 }.into(),
-            LogError::UpgradeNeeded,
-            ProducerError::SequenceReused { first_offset: Offset(2) }.into(),
-            ProducerError::Unknown { next: Offset(2) }.into(),
-            ProducerError::Fenced { epoch: 2 }.into(),
-            ProducerError::OutOfOrder { sequence: 2, expected: 1 }.into(),
-            TransactionError::BadId.into(),
-            TransactionError::BadTimeout { max_ms: 7 }.into(),
-            TransactionError::UnknownProducer.into(),
-            TransactionError::Fenced.into(),
-            TransactionError::NotOpen.into(),
-            TransactionError::NoSuchId { id: name() }.into(),
-            TransactionError::NothingOpen { id: name() }.into(),
-            TransactionError::TooManyIds.into(),
-            TransactionError::TooManyAborts { log: name() }.into(),
-            TransactionError::DefaultLog.into(),
-            TransactionError::Open { log: name() }.into(),
-        ];
-        let others = [
+    fn every_error_reaches_a_follower_unchanged() {
+        let code = StableCode::named("of_a_newer_leader");
+        let parts = ErrorParts::new(&code, "a message".to_owned(), &[("max", 7)]);
+        for error in failures::all().chain([ServiceError::from_parts(code, parts)]) {
+            let expected = error.number("expected").map(Offset);
+            let received = forwarded(Outcome::Rejected(error.clone()), expected).into_error();
+            assert_eq!(seen(&received), seen(&error));
+        }
+    }
+
+    #[test]
+    fn the_last_release_gets_the_fields_from_which_it_rebuilds_an_error() {
+        let sent = |error: LogError| {
+            let peers::Rejection { number, max, name, .. } = to_rejection(&error.into());
+            (number, max, name)
+        };
+        let text = || "a".to_owned();
+        assert_eq!(sent(LogError::RecordTooLarge { bytes: 7, max: 5 }), (7, 5, String::new()));
+        let hole = CatalogError::TopicHasHole { name: text(), partition: 2 };
+        assert_eq!(sent(hole.into()), (2, 0, text()));
+        assert_eq!(sent(LogError::BucketRejected { reason: text() }), (0, 0, text()));
+    }
+
+    #[test]
+    fn an_error_of_the_last_release_gets_its_hint_and_its_retry_from_the_table() {
+        let rejection = peers::Rejection { code: "topic_paused".to_owned(), ..<_>::default() };
+        let error = from_rejection(rejection);
+        assert_eq!((error.hint(), error.parts().retry_after), ("retry shortly", Some(1)));
+    }
+
+    #[test]
+    fn every_other_outcome_comes_through_whole() {
+        for outcome in [
             Outcome::Appended { first: Offset(7), is_duplicate: false },
             Outcome::Appended { first: Offset(0), is_duplicate: true },
             Outcome::Changed(vec![CursorStatus { lag: 2, ..CursorStatus::default() }]),
@@ -321,13 +251,8 @@ mod tests {
             Outcome::Access(vec![AccessOutcome::Deleted(Vec::new()), AccessOutcome::Changed]),
             Outcome::NotLeader,
             Outcome::Unknown,
-            Outcome::Rejected(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 }),
-            Outcome::Rejected(ServiceError::TimestampAhead { timestamp_us: 2, latest_us: 1 }),
-        ];
-        for outcome in errors.map(|error| Outcome::Rejected(error.into())).into_iter().chain(others)
-        {
-            let decoded = from_response(outcome.clone().into(), Some(expected));
-            assert_eq!(format!("{decoded:?}"), format!("{outcome:?}"));
+        ] {
+            assert_eq!(format!("{:?}", forwarded(outcome.clone(), None)), format!("{outcome:?}"));
         }
     }
 }

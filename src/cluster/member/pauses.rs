@@ -8,10 +8,10 @@ use tokio::time::Instant;
 
 use super::outcome::Outcome;
 use super::request::Request;
+use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::log::copies::restore::{CopiedLog, MAX_PAUSE, RestoreStep};
 use crate::log::{CatalogError, LogError, LogId, LogName};
-use crate::service::ServiceError;
 
 /// The name of each paused log, and when its pause ends. The name has to match, since permissions go by it.
 #[derive(Debug, Default)]
@@ -38,9 +38,7 @@ impl Pauses {
     pub(super) fn update(&self, request: &Request, outcome: &Outcome) {
         let Request::Restore(RestoreStep::Swap(swap)) = request else { return };
         let pauses = match outcome {
-            Outcome::Rejected(ServiceError::Failed(LogError::Catalog(error))) => {
-                swap.may_pause && matches!(error, CatalogError::TopicBusy { .. })
-            }
+            Outcome::Rejected(error) => swap.may_pause && error.code == StableCode::TopicBusy,
             _ => matches!(outcome, Outcome::Changed(_)),
         };
         let now = Instant::now();

@@ -28,6 +28,7 @@ use super::outcome::Outcome;
 use super::pauses::Pauses;
 use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
+use crate::log::LogError;
 use crate::log::copies::restore::RestoreStep;
 use crate::log::node::replica::Growth;
 use crate::log::{Change, GroupChange, TransactionChange};
@@ -169,7 +170,7 @@ impl Sequencer {
         let n_bytes = match request {
             Request::Append { append, .. } => match &append.records {
                 Records::Separate(batch) if batch.records.is_empty() => {
-                    return Err(ServiceError::EmptyBatch);
+                    return Err(LogError::EmptyBatch.into());
                 }
                 Records::Separate(batch) => {
                     batch.records.iter().try_for_each(|record| record.check(u64::MAX))?;
@@ -233,7 +234,7 @@ impl Sequencer {
 
         match n_bytes {
             bytes @ ..=MAX_REQUEST_BYTES => Ok(bytes),
-            bytes => Err(ServiceError::BatchTooLarge { bytes, max: MAX_REQUEST_BYTES }),
+            bytes => Err(LogError::BatchTooLarge { bytes, max: MAX_REQUEST_BYTES }.into()),
         }
     }
 }

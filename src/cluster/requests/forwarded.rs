@@ -67,7 +67,7 @@ impl Forwarded {
             .continue_in(&span);
         let Some(request) = Request::of_message(proposal) else {
             let message = "a forwarded request is malformed".to_owned();
-            return Box::pin(async { Outcome::Rejected(ServiceError::Internal { message }) });
+            return Box::pin(async { Outcome::Rejected(ServiceError::internal(message)) });
         };
         Box::pin(self.member.sequencer.submit(Arc::new(request)).instrument(span))
     }

@@ -54,12 +54,12 @@ impl ReadIndex {
         let deadline = Instant::now() + WAIT;
         let (reader, confirmed) = oneshot::channel();
         let reader = Reader { deadline, confirmed: reader };
-        self.readers.send(reader).map_err(|_| ServiceError::Closed)?;
+        self.readers.send(reader).map_err(|_| ServiceError::closed())?;
         if let Ok(Ok(())) = timeout_at(deadline, confirmed).await {
             return Ok(());
         }
         Err(match self.member.consensus.leader() {
-            Some(_) => ServiceError::Failed(LogError::CatchingUp),
+            Some(_) => ServiceError::from(LogError::CatchingUp),
             None => no_leader(),
         })
     }

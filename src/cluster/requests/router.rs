@@ -262,10 +262,9 @@ impl Submission {
 mod tests {
     use super::*;
     use crate::cluster::member::local_member::tests::leaderless;
+    use crate::log::LogError;
     use crate::log::Offset;
-    use crate::service::{
-        Append, Batch, LocalLogConfig, NewRecord, PendingAppend, Queue, Records, ServiceError,
-    };
+    use crate::service::{Append, Batch, LocalLogConfig, NewRecord, PendingAppend, Queue, Records};
 
     /// The router of a node that knows no leader.
     async fn router(dir: &std::path::Path) -> Router {
@@ -328,7 +327,7 @@ mod tests {
         let mut router = router(dir.path()).await;
         let ([first, second], mut responses) = appends(&mut router).await;
         router.complete(first, Outcome::NotLeader);
-        router.complete(second, Outcome::Rejected(ServiceError::EmptyBatch));
+        router.complete(second, Outcome::Rejected(LogError::EmptyBatch.into()));
         assert_eq!(router.to_retry.len(), 1);
         responses.remove(1).await.expect_err("it is rejected");
     }

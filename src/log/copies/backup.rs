@@ -39,6 +39,7 @@ use self::copy_bounds::CopyBounds;
 use self::kept_ids::KeptIds;
 pub(crate) use self::log_copy::LogCopy;
 use self::shared_mark::SharedMark;
+use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
@@ -277,7 +278,8 @@ impl BackupDir {
         let folder = &reader.file.folder;
         let dir = folder.log_dir(&entry.name, entry.id);
         if let Err(missing) = existing_dir(folder, entry)
-            && !(missing.code() == "log_missing" && CopyBounds::replace_lost_segments(&dir)?)
+            && !(missing.stable_code() == StableCode::LogMissing
+                && CopyBounds::replace_lost_segments(&dir)?)
         {
             return Err(missing);
         }

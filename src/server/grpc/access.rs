@@ -1,17 +1,13 @@
 //! The one table of methods, and who may call them. A method that isn't in it can't be called; a test checks that all
 //! of ours are.
 
-use std::collections::HashMap;
-use std::time::Duration;
-
 use hyper::HeaderMap;
 use hyper::header::HeaderValue;
-use tonic::{Code, Status};
-use tonic_types::StatusExt;
+use tonic::Status;
 
+use super::status::with_code;
 use crate::security::AccessError;
 use crate::server::admission::{Access, Action, Need};
-use crate::wire::status::details;
 
 /// The access to each method, by its path.
 pub(super) const METHODS: [(&str, Access); 58] = [
@@ -84,20 +80,7 @@ pub(super) fn access(path: &str) -> Option<Access> {
 
 /// The status of a rejected call.
 pub(super) fn status(refusal: &AccessError) -> Status {
-    let (code, name) = match refusal {
-        // Error `unauthenticated`: as over HTTP.
-        AccessError::Unauthenticated(_) => (Code::Unauthenticated, "unauthenticated"),
-        // Error `permission_denied`: as over HTTP.
-        AccessError::Denied { .. } => (Code::PermissionDenied, "permission_denied"),
-        // Error `access_unconfirmed`: as over HTTP.
-        AccessError::Untrusted => (Code::Unavailable, "access_unconfirmed"),
-    };
-    let message = refusal.to_string();
-    let mut details = details(name, HashMap::new(), &message, refusal.hint());
-    if matches!(refusal, AccessError::Untrusted) {
-        details.set_retry_info(Some(Duration::from_secs(1)));
-    }
-    Status::with_error_details(code, message, details)
+    with_code(&refusal.code(), &refusal.to_string(), refusal.hint())
 }
 
 /// The trailers of a stream whose caller has lost the permission to read it.

@@ -1,16 +1,19 @@
 //! The methods that only backups need: one version of the catalog, a log's outcomes, and its frames.
 
+use std::collections::HashMap;
 use std::iter;
 use std::sync::Arc;
 
 use futures_util::stream;
 use tonic::{Code, Request, Status};
+use tonic_types::StatusExt;
 
 use super::consume::Records;
 use super::log_service::LogService;
 use super::response_memory::ResponseMemory;
 use super::status::status;
 use super::target;
+use crate::error::StableCode;
 use crate::log::copies::backup::kept_ids::KeptId;
 use crate::log::{
     Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogId, LogName, LogSummary,
@@ -18,7 +21,7 @@ use crate::log::{
 };
 use crate::server::admission::{Action, Caller, Need};
 use crate::service::LogHandle;
-use crate::wire::status::with_code;
+use crate::wire::status::details;
 use crate::wire::v1;
 
 /// Only the policy file allows backups.
@@ -218,16 +221,16 @@ fn check_accepted(
     frames: &Frames,
     request: &v1::ReadFramesRequest,
 ) -> Result<(), Status> {
-    // Error `newer_format`: `ReadFrames` has met records of transactions, and the client doesn't set
-    // `accepts_transactions`. Upgrade it.
     let (code, state, field) = if frames.highest_transaction > 0 && !request.accepts_transactions {
-        ("newer_format", "has records of transactions", "`accepts_transactions`")
+        (StableCode::NewerFormat, "has records of transactions", "`accepts_transactions`")
     } else if frames.compacted_to > Offset(0) && !request.accepts_compacted {
-        ("compacted", "is compacted", "`accepts_compacted`")
+        (StableCode::Compacted, "is compacted", "`accepts_compacted`")
     } else {
         return Ok(());
     };
     let message = format!("log {log} {state}, and this client is too old to copy it");
     let hint = format!("upgrade the client; other programs set {field}");
-    Err(with_code(Code::FailedPrecondition, code, &message, &hint))
+    // Unlike a read of a compacted record, this fails only because of the client.
+    let details = details(&code, HashMap::new(), &message, &hint);
+    Err(Status::with_error_details(Code::FailedPrecondition, message, details))
 }

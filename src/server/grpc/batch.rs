@@ -2,7 +2,9 @@
 
 use tonic::Status;
 
-use super::status::{invalid, with_record_number};
+use super::status::with_code;
+use super::status::with_record_number;
+use crate::error::StableCode;
 use crate::server::limits::timestamps::check_unit;
 use crate::service::{Batch, NewRecord, Offset};
 use crate::wire::v1;
@@ -25,9 +27,9 @@ pub(super) fn of_many(request: v1::ProduceBatchRequest) -> Result<Batch, Status>
 
 /// Checks and converts one record of a request.
 pub(super) fn new_record(record: Option<v1::Record>) -> Result<NewRecord, Status> {
-    // Error `missing_record`: The request has no record.
-    let missing =
-        || invalid("missing_record", "the request has no record", "set its field `record`");
+    let missing = || {
+        with_code(&StableCode::MissingRecord, "the request has no record", "set its field `record`")
+    };
     let record = record.ok_or_else(missing)?;
     let is_copy = is_from_a_log(&record);
     convert(record, is_copy)
@@ -41,11 +43,8 @@ const fn is_from_a_log(record: &v1::Record) -> bool {
 /// The timestamp of a copy is in microseconds, even if it looks like another unit.
 fn convert(record: v1::Record, is_copy: bool) -> Result<NewRecord, Status> {
     let record = NewRecord::from(record);
-    // Error `timestamp_unit`: `timestamp_us` doesn't seem to be in microseconds: it would be a time between 1973 and
-    // 2100 if it were in seconds, milliseconds or nanoseconds. The check is skipped if any record of the request has an
-    // `offset` or a `term`, because such records were read from a log and are being copied.
     check_unit(record.timestamp_us.filter(|_| !is_copy)).map_err(|message| {
-        invalid("timestamp_unit", &message, "multiply it, or leave the timestamp out")
+        with_code(&StableCode::TimestampUnit, &message, "multiply it, or leave the timestamp out")
     })?;
     Ok(record)
 }

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
-use super::status::{invalid, status, with_code};
-use crate::service::{ClusterChange, LogRegistry, TAKES_NO_PART};
+use super::status::{status, with_code};
+use crate::error::StableCode;
+use crate::service::{ClusterChange, LogRegistry};
 use crate::wire::v1;
 use crate::wire::v1::cluster_server::{Cluster, ClusterServer};
 
@@ -26,11 +27,10 @@ impl Cluster for ClusterService {
         &self,
         _: Request<v1::GetClusterRequest>,
     ) -> Result<Response<v1::GetClusterResponse>, Status> {
-        // Error `no_cluster`: `GetCluster` was called on a standalone server.
         let not_replicated = || {
             let message = "the log isn't replicated: only this server has it";
             let hint = "`proglog info` with --server, or the method `GetLog`, describes it";
-            with_code(Code::FailedPrecondition, "no_cluster", message, hint)
+            with_code(&StableCode::NoCluster, message, hint)
         };
         let log = self.logs.default_log().map_err(|starting| status(&starting))?;
         let cluster = log.backend.cluster().ok_or_else(not_replicated)?;
@@ -42,20 +42,24 @@ impl Cluster for ClusterService {
         request: Request<v1::ChangeClusterRequest>,
     ) -> Result<Response<v1::ChangeClusterResponse>, Status> {
         let change = request.into_inner().change.map(ClusterChange::from);
-        // Error `missing_change`: A `ChangeCluster` request names no change.
         let change = change.ok_or_else(|| {
-            invalid("missing_change", "the request has no change", "set one of its fields")
+            with_code(
+                &StableCode::MissingChange,
+                "the request has no change",
+                "set one of its fields",
+            )
         })?;
         let log = self.logs.default_log().map_err(|starting| status(&starting))?;
         // Clients fail over to another node after this status.
-        if let Some(refusal) = log.info().refusal.filter(|error| error.code() == TAKES_NO_PART) {
+        if let Some(refusal) =
+            log.info().refusal.filter(|error| error.code == StableCode::TakesNoPart)
+        {
             return Err(status(&refusal));
         }
         let changed = log.backend.change_cluster(change).await;
-        // Error `change_refused`: The membership change or leadership transfer was rejected. The message says why.
         changed.map_err(|reason| {
             let hint = "`GetCluster` shows the nodes and their problems";
-            with_code(Code::FailedPrecondition, "change_refused", &reason, hint)
+            with_code(&StableCode::ChangeRefused, &reason, hint)
         })?;
         Ok(Response::new(v1::ChangeClusterResponse {}))
     }

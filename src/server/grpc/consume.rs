@@ -13,6 +13,8 @@ use tonic::Status;
 
 use super::response_memory::ResponseMemory;
 use super::status::status;
+use crate::error::StableCode;
+use crate::log::LogError;
 use crate::records::filter::RecordFilter;
 use crate::server::Shutdown;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
@@ -107,7 +109,9 @@ pub(super) async fn in_batches(
     let info = source.log.latest_info().await?;
     let at = Offset(request.offset);
     if at < info.lowest || at > source.log.append_offset() {
-        return Err(ServiceError::OutOfRange { offset: at, lowest: info.lowest, next: info.next });
+        return Err(
+            LogError::OutOfRange { offset: at, lowest: info.lowest, next: info.next }.into()
+        );
     }
 
     let end_now = (!request.follow).then_some(info.next);
@@ -232,14 +236,14 @@ impl ChunkReader {
     /// Whether the log has the next record. A tailing reader waits for it.
     async fn wait_for_next(&mut self) -> Result<bool, ServiceError> {
         if self.source.shutdown.is_requested() {
-            return Err(ServiceError::Closed);
+            return Err(ServiceError::closed());
         }
         let is_there = self.next < self.source.log.info().next;
         if is_there || !self.follows {
             return Ok(is_there);
         }
         tokio::select! {
-            () = self.source.shutdown.requested() => Err(ServiceError::Closed),
+            () = self.source.shutdown.requested() => Err(ServiceError::closed()),
             arrived = self.source.log.wait_for(self.next) => arrived.map(|()| true),
         }
     }
@@ -255,7 +259,7 @@ impl ChunkReader {
             };
             let chunk = match self.source.memory.read(scan, bytes_of).await {
                 // The stream's own last message may hold the memory, and a client may pause for as long as it likes.
-                Err(ServiceError::Busy { .. }) if self.has_sent => continue,
+                Err(ServiceError { code: StableCode::Busy, .. }) if self.has_sent => continue,
                 chunk => defer_large_record(chunk?),
             };
             // Without a message, a client's deadline could pass in a long run of aborted records, and its retry would

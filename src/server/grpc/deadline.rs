@@ -13,7 +13,8 @@ use hyper::header::{HeaderMap, HeaderName};
 use tokio::time::{Sleep, sleep};
 use tonic::{Code, Status};
 
-use super::status::{invalid, with_code};
+use super::status::with_code;
+use crate::error::StableCode;
 
 const TIMEOUT: &str = "grpc-timeout";
 
@@ -33,11 +34,10 @@ impl Deadline {
         let Some(timeout) = headers.get(const { HeaderName::from_static(TIMEOUT) }) else {
             return Ok(Deadline(None));
         };
-        // Error `bad_timeout`: The header `grpc-timeout` is malformed.
         let time = timeout.to_str().ok().and_then(parse).ok_or_else(|| {
             let message = format!("the header `{TIMEOUT}` is not a valid time: {timeout:?}");
-            invalid(
-                "bad_timeout",
+            with_code(
+                &StableCode::BadTimeout,
                 &message,
                 "use up to 8 digits and H, M, S, m, u or n, as in `10S`",
             )
@@ -64,8 +64,7 @@ impl Deadline {
 fn exceeded() -> Status {
     let hint = "allow more time; an append may still have been done";
     let message = "the deadline of the call has passed";
-    // Error `deadline_exceeded`: The call's deadline has expired. An append may still have succeeded.
-    with_code(Code::DeadlineExceeded, "deadline_exceeded", message, hint)
+    with_code(&StableCode::DeadlineExceeded, message, hint)
 }
 
 /// Parses digits and a unit.

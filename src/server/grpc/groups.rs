@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 
 use tonic::{Request, Status};
 
-use super::status::{invalid, status};
+use super::status::status;
+use super::status::with_code;
 use super::{access, target};
+use crate::error::StableCode;
 use crate::log::{LogName, Offset, ResetOptions, ResetTo};
 use crate::server::admission::{Action, Admission, Caller, Need};
 use crate::service::audit::Event;
@@ -66,7 +68,7 @@ pub(super) async fn reset(
         Some(To::Shift(n_offsets)) => ResetTo::Shift(n_offsets),
         Some(To::Start(false) | To::End(false)) | None => {
             let hint = "set one field of `to`, such as `start`, `end` or `timestamp_us`";
-            return Err(invalid("bad_group", "the reset has no target", hint));
+            return Err(with_code(&StableCode::BadGroup, "the reset has no target", hint));
         }
     };
     require_for_plain_cursors(set(logs)?, &caller, &group, |log| topic.covers(log)).await?;

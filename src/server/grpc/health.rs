@@ -78,7 +78,7 @@ impl Health for HealthService {
             let mut watch = watch?;
             match watch.next().await {
                 Some(status) => Some((Ok(response(status)), Some(watch))),
-                None => Some((Err(status(&ServiceError::Closed)), None)),
+                None => Some((Err(status(&ServiceError::closed())), None)),
             }
         });
         let statuses = stream::iter([Ok(response(first))]).chain(changes);

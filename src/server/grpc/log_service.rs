@@ -14,8 +14,10 @@ use super::long_calls::LongCall;
 use super::messages::MessageLimits;
 use super::produce::{self, Acknowledgements, AppendTarget};
 use super::response_memory::ResponseMemory;
-use super::status::{invalid, status, with_record_number};
+use super::status::with_code;
+use super::status::{status, with_record_number};
 use super::target;
+use crate::error::StableCode;
 use crate::log::LogName;
 use crate::server::Shutdown;
 use crate::server::addresses::GrpcEndpoint;
@@ -217,11 +219,14 @@ impl v1::log_server::Log for LogService {
         let is_unconfirmed =
             allowed.is_some_and(|value| value == "true") && self.logs.is_replicated();
         let times = request.into_inner().timestamps_us;
-        // Error `too_many_times`: A `GetLog` request asks for the offsets of too many timestamps.
         if times.len() > MAX_TIMES {
             let message =
                 format!("the request has {} times, over the limit of {MAX_TIMES}", times.len());
-            return Err(invalid("too_many_times", &message, "ask about fewer at a time"));
+            return Err(with_code(
+                &StableCode::TooManyTimes,
+                &message,
+                "ask about fewer at a time",
+            ));
         }
         if !is_unconfirmed {
             log.latest_info().await.map_err(|error| status(&error))?;
@@ -293,7 +298,7 @@ async fn describe(
         durability: v1::Durability::from(info.durability).into(),
         max_record_bytes: info.max_record_bytes,
         refusal: info.refusal.map(|refusal| v1::Refusal {
-            code: refusal.code().to_owned(),
+            code: refusal.code.to_string(),
             message: refusal.to_string(),
         }),
         offsets_at,

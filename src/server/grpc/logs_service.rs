@@ -5,8 +5,10 @@ use tonic::{Request, Response, Status, Streaming};
 use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
-use super::status::{invalid, status};
+use super::status::status;
+use super::status::with_code;
 use super::{access, backups, bucket, groups, restore, target, transactions};
+use crate::error::StableCode;
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
     TopicAction, TopicChange,
@@ -519,7 +521,7 @@ fn settings_change(
     for name in unset {
         let unknown = || {
             let hint = format!("use {}", SettingKey::ALL.map(SettingKey::name).join(", "));
-            invalid("bad_log_settings", "`unset` has a name that is no setting", &hint)
+            with_code(&StableCode::BadLogSettings, "`unset` has a name that is no setting", &hint)
         };
         let key = SettingKey::ALL.into_iter().find(|key| key.name() == name).ok_or_else(unknown)?;
         change[key] = Some(None);

@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tonic::{Code, Request, Status};
+use tonic::{Request, Status};
 
 use super::status::with_code;
+use crate::error::StableCode;
 
 /// The number of calls that a connection may have in addition to long ones.
 pub(in crate::server) const N_SHORT_CALLS: u32 = 128;
@@ -48,9 +49,7 @@ impl LongCall {
                 format!("this connection has {max} open streams already, which is the limit");
             let hint =
                 "end one, open another channel, or start the server with a larger --max-streams";
-            // Error `too_many_streams`: The connection has as many long-lived streams as `--max-streams` allows. Open
-            // another channel.
-            return Err(with_code(Code::ResourceExhausted, "too_many_streams", &message, hint));
+            return Err(with_code(&StableCode::TooManyStreams, &message, hint));
         };
         Ok(LongCall { _permit: Some(permit) })
     }

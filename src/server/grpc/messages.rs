@@ -88,7 +88,7 @@ impl MessageLimits {
     /// `n_bytes` of memory are reserved meanwhile; from then on the batch counts in the log's own budget.
     ///
     /// # Errors
-    /// The error of `submitting`; [`ServiceError::Busy`] if there is no memory.
+    /// The error of `submitting`; `busy` if there is no memory.
     pub(super) async fn submit<T, E: From<ServiceError>>(
         &self,
         n_bytes: u64,

@@ -65,7 +65,7 @@ async fn append_all(
     loop {
         let next = tokio::select! {
             biased;
-            () = shutdown.requested() => NextBatch::End(Some(status(&ServiceError::Closed))),
+            () = shutdown.requested() => NextBatch::End(Some(status(&ServiceError::closed()))),
             () = results.closed() => return,
             next = batches.next() => next,
         };

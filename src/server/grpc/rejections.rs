@@ -10,6 +10,7 @@ use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
 use super::status::record_number;
+use crate::error::StableCode;
 use crate::server::admission::subject_of;
 use crate::server::rejection_log::{ClientAddress, Rejection, RejectionLog};
 
@@ -63,10 +64,10 @@ fn rejection_in(fields: &HeaderMap) -> Option<Rejection> {
     let status = Status::from_header_map(fields)?;
     let code = match (status.get_details_error_info(), status.code()) {
         (_, Code::Ok | Code::Cancelled) => return None,
-        (Some(info), _) => info.reason.to_lowercase(),
+        (Some(info), _) => StableCode::named(&info.reason.to_lowercase()),
         // tonic's own errors have no details.
-        (None, Code::ResourceExhausted) => "message_too_long".to_owned(),
-        (None, code) => format!("{code:?}").to_lowercase(),
+        (None, Code::ResourceExhausted) => StableCode::MessageTooLong,
+        (None, code) => StableCode::named(&format!("{code:?}").to_lowercase()),
     };
     Some(Rejection { code, reason: status.message().to_owned(), record: record_number(&status) })
 }

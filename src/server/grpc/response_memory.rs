@@ -84,7 +84,7 @@ impl ResponseMemory {
 
     /// The trailers of a response without memory. `busy` would tell the client that nothing was done.
     fn failure(&self, busy: &ServiceError) -> Frame<Bytes> {
-        let error = if self.0.is_read_only { busy } else { &ServiceError::AnswerLost };
+        let error = if self.0.is_read_only { busy } else { &ServiceError::answer_lost() };
         let mut trailers = HeaderMap::new();
         // Without a status, the client still sees that the call has failed.
         let _ = status(error).add_header(&mut trailers);

@@ -1,27 +1,24 @@
 //! Turns errors into gRPC statuses, with details for programs.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
-use tonic::{Code, Status};
-use tonic_types::StatusExt;
+use tonic::Status;
 
-use crate::server::status_table::status_row;
+use crate::error::StableCode;
 use crate::service::ServiceError;
-use crate::wire::status::details;
 pub(super) use crate::wire::status::with_code;
+use crate::wire::status::{details, with_details};
 
-/// The status of an error of the log. Its `ErrorInfo` has the stable code and the numbers, `LocalizedMessage` says what
-/// to do next, and `RetryInfo` when to retry, if that may help.
+/// The status of an error of the log. Its `ErrorInfo` has the stable code and the numbers, `ResourceInfo` names what it
+/// is about, `LocalizedMessage` says what to do next, and `RetryInfo` when to retry, if that may help.
 pub(super) fn status(error: &ServiceError) -> Status {
-    let row = status_row(error);
-    let numbers: HashMap<_, _> =
-        error.numbers().into_iter().map(|(name, n)| (name.to_owned(), n.to_string())).collect();
-    let mut details = details(error.code(), numbers, &error.to_string(), error.hint());
-    if let Some(seconds) = row.retry_after {
-        details.set_retry_info(Some(Duration::from_secs(seconds.into())));
+    let parts = error.parts();
+    let numbers = parts.numbers.iter().map(|(name, number)| (name.clone(), number.to_string()));
+    let mut details = details(&error.code, numbers.collect(), &parts.message, &parts.hint);
+    if let Some(resource) = &parts.resource {
+        details.set_resource_info("", resource, "", "");
     }
-    Status::with_error_details(row.grpc, error.to_string(), details)
+    with_details(&error.code, &parts.message, details, parts.retry_after)
 }
 
 /// The trailer with the number of the record, from 1, for which an append is rejected.
@@ -37,44 +34,40 @@ pub(super) fn record_number(status: &Status) -> Option<u64> {
     status.metadata().get(RECORD)?.to_str().ok()?.parse().ok()
 }
 
-/// The status of an invalid request.
-pub(super) fn invalid(code: &str, message: &str, hint: &str) -> Status {
-    with_code(Code::InvalidArgument, code, message, hint)
-}
-
 /// The status of a message that didn't arrive in time.
 pub(super) fn too_slow(limit: Duration) -> Status {
     let message = format!("the message took longer than {limit:?} to arrive");
-    // Error `too_slow`: The message took longer to arrive than `--body-timeout`.
-    with_code(Code::DeadlineExceeded, "too_slow", &message, "send it all at once")
+    with_code(&StableCode::TooSlow, &message, "send it all at once")
 }
 
 /// The status of a call whose password wasn't checked. Clients retry it.
 pub(super) fn too_many_logins() -> Status {
     let message = "too many passwords are waiting to be checked: nothing was done";
-    let mut details = details("busy", HashMap::new(), message, "retry shortly");
-    details.set_retry_info(Some(Duration::from_secs(1)));
-    Status::with_error_details(Code::ResourceExhausted, message, details)
+    with_code(&StableCode::Busy, message, "retry shortly")
 }
 
 /// The status of a message that is too long for its method.
 pub(super) fn too_long(n_bytes: usize, max: usize) -> Status {
     let message =
         format!("the message has {n_bytes} bytes, over the limit of {max} for this method");
-    // Error `message_too_long`: The message exceeds the limit of this method, which docs/reliability.md lists.
-    with_code(Code::ResourceExhausted, "message_too_long", &message, "send a shorter one")
+    with_code(&StableCode::MessageTooLong, &message, "send a shorter one")
 }
 
 #[cfg(test)]
 mod tests {
+    use tonic::Code;
+    use tonic_types::StatusExt;
+
     use super::*;
+    use crate::log::LogError;
     use crate::service::Offset;
 
     #[test]
     fn the_valid_range_is_in_the_details_and_in_the_message() {
         let offset = Offset(9);
         let lowest = Offset(2);
-        let status = status(&ServiceError::OutOfRange { offset, lowest, next: Offset(5) });
+        let status =
+            status(&ServiceError::from(LogError::OutOfRange { offset, lowest, next: Offset(5) }));
         assert_eq!(status.code(), Code::OutOfRange);
         let info = status.get_details_error_info().expect("details");
         assert_eq!((&*info.reason, &*info.domain), ("OFFSET_OUT_OF_RANGE", "proglog"));
@@ -86,7 +79,7 @@ mod tests {
 
     #[test]
     fn a_temporary_error_says_when_to_retry() {
-        let busy = status(&ServiceError::Busy { waiting_bytes: 1 });
+        let busy = status(&ServiceError::busy(1));
         assert_eq!(busy.code(), Code::ResourceExhausted);
         let retry = busy.get_details_retry_info().expect("a time");
         assert_eq!(retry.retry_delay, Some(Duration::from_secs(1)));

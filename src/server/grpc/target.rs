@@ -4,7 +4,9 @@ use hyper::header::{HeaderName, HeaderValue};
 use tonic::{Request, Status};
 
 use super::access;
-use super::status::{invalid, status};
+use super::status::status;
+use super::status::with_code;
+use crate::error::StableCode;
 use crate::log::{LogError, LogId, LogName, ProducerError};
 use crate::server::admission::{Admission, Caller, Need};
 use crate::server::rejection_log::ClientAddress;
@@ -68,8 +70,8 @@ pub(super) fn log_name(admission: &Admission, name: &str) -> Result<LogName, Sta
 
 fn log_id(id: &str) -> Result<Option<LogId>, Status> {
     let bad = || {
-        invalid(
-            "bad_log_name",
+        with_code(
+            &StableCode::BadLogName,
             "the id of a log has 16 hex digits",
             "take it from GetLog or ListLogs",
         )

@@ -26,7 +26,7 @@ pub(super) async fn list(
     let catalog = logs.list_transactions().await?;
     // A caller that may see few ids has the ACL checked for all of them.
     let page = spawn_blocking(move || page(&catalog, request.get_ref(), &caller)).await;
-    page.map_err(|error| ServiceError::Internal { message: error.to_string() })
+    page.map_err(ServiceError::internal)
 }
 
 fn page(

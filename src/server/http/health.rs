@@ -38,7 +38,7 @@ pub(super) async fn readyz(
     Context { app, .. }: Context,
     _: Request,
 ) -> Result<&'static str, Problem> {
-    let stopping = app.shutdown.is_requested().then_some(ServiceError::Closed);
+    let stopping = app.shutdown.is_requested().then(ServiceError::closed);
     problem(&app, stopping.or_else(|| app.logs.unready())).map_or(Ok(OK), Err)
 }
 

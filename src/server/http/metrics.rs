@@ -37,7 +37,7 @@ pub(super) async fn metrics(
         request.headers().get_all(ACCEPT).iter().filter_map(|accept| accept.to_str().ok());
     let format = ExpositionFormat::for_accept(&accepted.collect::<Vec<_>>().join(","));
     let names = names(request.uri().query().unwrap_or_default());
-    let failed = || ServiceError::Internal { message: "reading the metrics has failed".to_owned() };
+    let failed = || ServiceError::internal("reading the metrics has failed");
     let text = app.metrics.scrape(format, &names).await.ok_or_else(failed)?;
     let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "Accept")];
     Ok((headers, text).into_response())

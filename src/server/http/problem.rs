@@ -12,12 +12,12 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::request_error::RequestError;
+use crate::error::StableCode;
 use crate::log::{CatalogError, LogError};
 use crate::security::AccessError;
 use crate::server::admission::Denial;
 use crate::server::limits::record_check::InvalidRecord;
 use crate::server::rejection_log::Rejection;
-use crate::server::status_table::{StatusRow, status_row};
 use crate::service::ServiceError;
 
 /// The field with the number of the offending record.
@@ -36,12 +36,13 @@ pub(super) struct Problem {
     /// The error message, for people.
     detail: String,
     /// The error code, for programs. The code of an error never changes.
-    code: &'static str,
+    #[schema(value_type = String)]
+    code: StableCode,
     /// A hint on what to do next, for people.
     hint: String,
     /// The numbers in the detail by name, such as `offset`, `lowest` and `next`.
     #[serde(flatten)]
-    numbers: BTreeMap<&'static str, u64>,
+    numbers: BTreeMap<String, u64>,
     /// After a request to a topic has failed in one partition: what the other partitions have done.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Vec<Object>>)]
@@ -58,7 +59,9 @@ pub(super) struct Problem {
 }
 
 impl Problem {
-    fn new(status: StatusCode, code: &'static str, detail: String, hint: String) -> Problem {
+    fn new(code: StableCode, detail: String, hint: String, retry_after: Option<u32>) -> Problem {
+        let status = code.row().http.and_then(|status| StatusCode::from_u16(status).ok());
+        let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         Problem {
             r#type: "about:blank",
             title: status.canonical_reason().unwrap_or("Error"),
@@ -70,14 +73,14 @@ impl Problem {
             partitions: None,
             unknown_partitions: Vec::new(),
             partitioner: None,
-            header: None,
+            header: retry_after.map(|seconds| (RETRY_AFTER, HeaderValue::from(seconds))),
         }
     }
 
     /// The problem for a client of the Go original, which expects 404 for an offset out of range. It takes that for the
     /// end of the log, so a lost record keeps another status.
     pub(super) fn for_original_api(error: ServiceError) -> Problem {
-        let is_out_of_range = matches!(error, ServiceError::OutOfRange { .. });
+        let is_out_of_range = error.code == StableCode::OffsetOutOfRange;
         let problem = Problem::from(error);
         if is_out_of_range { problem.with_status(StatusCode::NOT_FOUND) } else { problem }
     }
@@ -88,7 +91,7 @@ impl Problem {
         let mut problem = Problem::from(error);
         if n_records > 1 {
             problem.detail.insert_str(0, &format!("record {number}: "));
-            problem.numbers.insert(RECORD, number);
+            problem.numbers.insert(RECORD.to_owned(), number);
         }
         problem
     }
@@ -97,7 +100,7 @@ impl Problem {
     pub(super) fn in_partition(error: ServiceError, partition: u32) -> Problem {
         let mut problem = Problem::from(error);
         problem.detail.insert_str(0, &format!("in partition {partition}: "));
-        problem.numbers.insert("partition", partition.into());
+        problem.numbers.insert("partition".to_owned(), partition.into());
         problem
     }
 
@@ -163,20 +166,21 @@ impl Problem {
 
 impl From<ServiceError> for Problem {
     fn from(error: ServiceError) -> Problem {
-        let detail = error.to_string();
-        let hint = error.hint().to_owned();
-        let StatusRow { http, retry_after, .. } = status_row(&error);
-        let mut problem = Problem::new(http, error.code(), detail, hint);
-        problem.header = retry_after.map(|seconds| (RETRY_AFTER, HeaderValue::from(seconds)));
-        problem.numbers = error.numbers().into_iter().collect();
-        if let ServiceError::Failed(LogError::Catalog(CatalogError::PartitionerMismatch {
-            fits,
-            ..
-        })) = error
+        let parts = error.parts();
+        let hint = parts.hint.to_string();
+        let mut problem =
+            Problem::new(error.code.clone(), parts.message.clone(), hint, parts.retry_after);
+        problem.numbers = parts.numbers.iter().cloned().collect();
+        if let Some(LogError::Catalog(CatalogError::PartitionerMismatch { fits, .. })) = parts.cause
         {
             problem.partitioner = Some(fits);
         }
-        problem
+        // An offset below the log is gone, whereas one above it isn't there yet.
+        if error.removed_before().is_some() {
+            problem.with_status(StatusCode::GONE)
+        } else {
+            problem
+        }
     }
 }
 
@@ -188,8 +192,9 @@ impl From<CatalogError> for Problem {
 
 impl From<RequestError> for Problem {
     fn from(error: RequestError) -> Problem {
-        let mut problem =
-            Problem::new(error.status(), error.code(), error.to_string(), error.hint());
+        let code = error.code();
+        let retry_after = code.row().retry_after;
+        let mut problem = Problem::new(code, error.to_string(), error.hint(), retry_after);
         problem.header = match error {
             RequestError::MethodNotAllowed { allow, .. } => {
                 HeaderValue::try_from(allow).ok().map(|allow| (ALLOW, allow))
@@ -197,16 +202,11 @@ impl From<RequestError> for Problem {
             RequestError::Access(AccessError::Unauthenticated(_)) => {
                 Some((WWW_AUTHENTICATE, HeaderValue::from_static("Bearer")))
             }
-            RequestError::Busy
-            | RequestError::TooManyLogins
-            | RequestError::Access(AccessError::Untrusted) => {
-                Some((RETRY_AFTER, HeaderValue::from(1)))
-            }
             RequestError::RangeNotSatisfiable { length } => {
                 let range = HeaderValue::try_from(format!("bytes */{length}")).ok();
                 range.map(|range| (CONTENT_RANGE, range))
             }
-            _ => None,
+            _ => problem.header.take(),
         };
         problem
     }
@@ -247,7 +247,7 @@ impl IntoResponse for Problem {
             headers.insert(name, value);
         }
         let record = self.numbers.get(RECORD).copied();
-        let rejection = Rejection { code: self.code.to_owned(), reason: self.detail, record };
+        let rejection = Rejection { code: self.code, reason: self.detail, record };
         response.extensions_mut().insert(rejection);
         response
     }

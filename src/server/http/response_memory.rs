@@ -37,12 +37,12 @@ pub(super) fn count(budget: &ResponseBudget, method: &Method, response: Response
             let bytes = collected.to_bytes();
             budget.try_reserve(None, bytes.len()).map(|reservation| reservation.attach_to(bytes))
         }
-        _ => Err(ServiceError::Internal { message: "a body with a length isn't ready".to_owned() }),
+        _ => Err(ServiceError::internal("a body with a length isn't ready")),
     };
     match counted {
         Ok(bytes) => Response::from_parts(head, Body::from(bytes)),
         Err(error) if method.is_safe() => Problem::from(error).into_response(),
-        Err(_) => Problem::from(ServiceError::AnswerLost).into_response(),
+        Err(_) => Problem::from(ServiceError::answer_lost()).into_response(),
     }
 }
 

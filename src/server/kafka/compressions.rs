@@ -65,7 +65,7 @@ impl Compressions {
     ) -> Result<(), ServiceError> {
         self.start(found);
         while let Some(ended) = self.started.join_next().await {
-            let failed = || ServiceError::Internal { message: "compressing a fetch failed".into() };
+            let failed = || ServiceError::internal("compressing a fetch failed");
             let (position, compressed) = ended.ok().flatten().ok_or_else(failed)?;
             if let Ok((_, fetched)) = &mut found[position] {
                 fetched.batches = compressed;

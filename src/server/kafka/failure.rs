@@ -1,7 +1,8 @@
 //! Maps the errors of a log to Kafka's error codes.
 
-use crate::log::{CatalogError, LogError, ProducerError, TransactionError};
-use crate::service::{NO_LEADER, ServiceError, TAKES_NO_PART, UPGRADE_NEEDED};
+use crate::error::StableCode;
+use crate::log::TransactionError;
+use crate::service::ServiceError;
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 
 /// Maps an error to the codes of requests about a partition, such as Produce and Fetch.
@@ -9,64 +10,64 @@ impl From<ServiceError> for Failure {
     fn from(error: ServiceError) -> Failure {
         let mut failure = code_of(&error).because(format!("{error}; {}", error.hint()));
         // A damaged or failed log rejects the next batch as well. Any other storage error may go away, so the next
-        // batch could succeed and overtake this one.
-        let is_permanent = matches!(error, ServiceError::Damaged(_) | ServiceError::Failed(_));
-        failure.is_transient |= failure.code == code::KAFKA_STORAGE_ERROR && !is_permanent;
+        // batch could succeed and overtake this one. So may the failure of a leader that is another node.
+        let may_pass = match error.code {
+            StableCode::Failed | StableCode::Damaged => error.cause().is_none(),
+            StableCode::InUse
+            | StableCode::DiskFull
+            | StableCode::DiskNearlyFull
+            | StableCode::Io
+            | StableCode::Internal
+            | StableCode::Other(_) => true,
+            _ => false,
+        };
+        failure.is_transient |= failure.code == code::KAFKA_STORAGE_ERROR && may_pass;
         failure.is_interruption = error.is_interruption();
         failure
     }
 }
 
 fn code_of(error: &ServiceError) -> ErrorCode {
-    match error {
-        ServiceError::OutOfRange { .. } => code::OFFSET_OUT_OF_RANGE,
+    if let Some(error) = error.transaction_error() {
+        return code_of_rule(error);
+    }
+    match error.code {
+        StableCode::OffsetOutOfRange => code::OFFSET_OUT_OF_RANGE,
         // Clients pass this code on to the application, whereas they would keep retrying after a storage error.
-        ServiceError::Corrupt(_) | ServiceError::Lost { .. } => code::CORRUPT_MESSAGE,
-        ServiceError::RecordTooLarge { .. } | ServiceError::BatchTooLarge { .. } => {
-            code::MESSAGE_TOO_LARGE
+        StableCode::Corrupt | StableCode::Lost => code::CORRUPT_MESSAGE,
+        StableCode::RecordTooLarge | StableCode::BatchTooLarge => code::MESSAGE_TOO_LARGE,
+        StableCode::KeyRequired | StableCode::BadProducer => code::INVALID_RECORD,
+        StableCode::TimestampAhead => code::INVALID_TIMESTAMP,
+        StableCode::Busy | StableCode::AnswerLost => code::REQUEST_TIMED_OUT,
+        StableCode::ProducerUnknown => code::UNKNOWN_PRODUCER_ID,
+        StableCode::ProducerFenced => code::INVALID_PRODUCER_EPOCH,
+        StableCode::SequenceReused | StableCode::SequenceOutOfOrder => {
+            code::OUT_OF_ORDER_SEQUENCE_NUMBER
         }
-        ServiceError::Failed(LogError::KeyRequired { .. }) => code::INVALID_RECORD,
-        ServiceError::TimestampAhead { .. } => code::INVALID_TIMESTAMP,
-        ServiceError::Busy { .. } | ServiceError::AnswerLost => code::REQUEST_TIMED_OUT,
-        ServiceError::Failed(LogError::Producer(error)) => match error {
-            ProducerError::Invalid(_) => code::INVALID_RECORD,
-            ProducerError::Unknown { .. } => code::UNKNOWN_PRODUCER_ID,
-            ProducerError::Fenced { .. } => code::INVALID_PRODUCER_EPOCH,
-            ProducerError::SequenceReused { .. } | ProducerError::OutOfOrder { .. } => {
-                code::OUT_OF_ORDER_SEQUENCE_NUMBER
-            }
-        },
-        ServiceError::Failed(LogError::Catalog(error)) => match error {
-            CatalogError::NoSuchLog { .. }
-            | CatalogError::NoSuchTopic { .. }
-            | CatalogError::TopicRestoring { .. }
-            | CatalogError::LogReplaced { .. } => code::UNKNOWN_TOPIC_OR_PARTITION,
-            CatalogError::BadLogName { .. }
-            | CatalogError::BadTopicName { .. }
-            | CatalogError::TopicReserved { .. } => code::INVALID_TOPIC_EXCEPTION,
-            CatalogError::BadLogSettings(_) => code::INVALID_CONFIG,
-            CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
-                code::TOPIC_ALREADY_EXISTS
-            }
-            CatalogError::BadPartitions { .. } | CatalogError::TopicHasHole { .. } => {
-                code::INVALID_PARTITIONS
-            }
-            CatalogError::TooManyLogs { .. }
-            | CatalogError::TooManyPartitions { .. }
-            | CatalogError::TopicReplacing { .. }
-            | CatalogError::Full { .. } => code::POLICY_VIOLATION,
-            // This failure is transient, so the connection ends before a later batch can overtake the rejected one.
-            CatalogError::TopicPaused { .. } => code::NOT_LEADER_OR_FOLLOWER,
-            CatalogError::Transaction(error) => code_of_rule(error),
-            _ => code::KAFKA_STORAGE_ERROR,
-        },
+        StableCode::NoSuchLog
+        | StableCode::NoSuchTopic
+        | StableCode::TopicRestoring
+        | StableCode::LogReplaced => code::UNKNOWN_TOPIC_OR_PARTITION,
+        StableCode::BadLogName | StableCode::BadTopicName | StableCode::TopicReserved => {
+            code::INVALID_TOPIC_EXCEPTION
+        }
+        StableCode::BadLogSettings => code::INVALID_CONFIG,
+        StableCode::LogExists | StableCode::TopicExists => code::TOPIC_ALREADY_EXISTS,
+        StableCode::BadPartitions | StableCode::TopicHasHole => code::INVALID_PARTITIONS,
+        StableCode::TooManyLogs
+        | StableCode::TooManyPartitions
+        | StableCode::TopicReplacing
+        | StableCode::CatalogFull => code::POLICY_VIOLATION,
+        // This failure is transient, so the connection ends before a later batch can overtake the rejected one.
+        StableCode::TopicPaused => code::NOT_LEADER_OR_FOLLOWER,
         // These errors mean that the request had no effect, and that another node may be able to serve it.
-        _ => match error.code() {
-            NO_LEADER | TAKES_NO_PART | UPGRADE_NEEDED | "starting" | "closed" | "catching_up" => {
-                code::NOT_LEADER_OR_FOLLOWER
-            }
-            _ => code::KAFKA_STORAGE_ERROR,
-        },
+        StableCode::NoLeader
+        | StableCode::TakesNoPart
+        | StableCode::UpgradeNeeded
+        | StableCode::Starting
+        | StableCode::Closed
+        | StableCode::CatchingUp => code::NOT_LEADER_OR_FOLLOWER,
+        _ => code::KAFKA_STORAGE_ERROR,
     }
 }
 
@@ -113,7 +114,7 @@ pub(super) fn without_producer_fenced(failure: Failure) -> Failure {
 
 /// Maps an error to the codes of group requests. Clients retry `NOT_COORDINATOR` and `COORDINATOR_NOT_AVAILABLE`.
 pub(super) fn of_coordinator(error: ServiceError) -> Failure {
-    if let ServiceError::Failed(LogError::Catalog(CatalogError::NoSuchGroup { .. })) = error {
+    if error.code == StableCode::NoSuchGroup {
         return code::UNKNOWN_MEMBER_ID
             .because("the group was reset or deleted by force, so its members have to join again");
     }
@@ -146,19 +147,20 @@ pub(super) fn of_controller(error: ServiceError) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::log::LogError;
 
     #[test]
     fn a_commit_is_retried_if_the_server_stops_during_its_sync() {
-        assert_eq!(of_committed_log(ServiceError::Closed).code, code::NOT_COORDINATOR);
+        assert_eq!(of_committed_log(ServiceError::closed()).code, code::NOT_COORDINATOR);
     }
 
     #[test]
     fn a_transaction_whose_outcome_is_unknown_is_ended_again() {
-        let lost_disk = ServiceError::Internal { message: "the disk has failed".to_owned() };
+        let lost_disk = ServiceError::internal("the disk has failed");
         for (error, code) in [
-            (ServiceError::AnswerLost, code::COORDINATOR_NOT_AVAILABLE),
+            (ServiceError::answer_lost(), code::COORDINATOR_NOT_AVAILABLE),
             (lost_disk, code::COORDINATOR_NOT_AVAILABLE),
-            (ServiceError::Closed, code::NOT_COORDINATOR),
+            (ServiceError::closed(), code::NOT_COORDINATOR),
             (LogError::NoLeader.into(), code::NOT_COORDINATOR),
             (LogError::UpgradeNeeded.into(), code::NOT_COORDINATOR),
         ] {

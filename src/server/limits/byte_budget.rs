@@ -101,7 +101,7 @@ impl ByteBudget {
     /// Reserves `n_bytes` without waiting.
     ///
     /// # Errors
-    /// [`ServiceError::Busy`] if too few bytes are free.
+    /// `busy` if too few bytes are free.
     pub(crate) fn try_reserve(&self, n_bytes: usize) -> Result<Reservation, ServiceError> {
         let mut reservation = Reservation::default();
         self.resize(&mut reservation, n_bytes).map(|()| reservation)
@@ -110,7 +110,7 @@ impl ByteBudget {
     /// Makes a reservation larger or smaller, without waiting.
     ///
     /// # Errors
-    /// [`ServiceError::Busy`] if too few bytes are free; the reservation stays as it was.
+    /// `busy` if too few bytes are free; the reservation stays as it was.
     pub(crate) fn resize(
         &self,
         reservation: &mut Reservation,
@@ -145,7 +145,7 @@ impl ByteBudget {
     /// Adds `n_bytes` to a reservation, up to the whole budget, without waiting.
     ///
     /// # Errors
-    /// [`ServiceError::Busy`] if too few bytes are free; the reservation stays as it was.
+    /// `busy` if too few bytes are free; the reservation stays as it was.
     pub(crate) fn grow(
         &self,
         reservation: &mut Reservation,
@@ -156,7 +156,7 @@ impl ByteBudget {
 
     /// The error for a client whose bytes don't fit.
     pub(crate) fn busy(&self) -> ServiceError {
-        ServiceError::Busy { waiting_bytes: self.reserved_bytes() as u64 }
+        ServiceError::busy(self.reserved_bytes() as u64)
     }
 
     pub(crate) fn free_bytes(&self) -> usize {
@@ -248,7 +248,7 @@ mod tests {
         budget.resize(&mut first, 4).expect("all are free");
         budget.grow(&mut first, 3).expect("6 are free");
         let refusal = budget.resize(&mut second, 4).expect_err("3 are free");
-        assert!(matches!(refusal, ServiceError::Busy { waiting_bytes: 7 }), "{refusal}");
+        assert_eq!(refusal.number("waiting_bytes"), Some(7), "{refusal}");
         budget.resize(&mut first, 6).expect("less than before");
         budget.resize(&mut second, 4).expect("4 are free");
         budget.grow(&mut second, 1).expect_err("none is free");

@@ -19,7 +19,7 @@ impl FilterBudget {
     }
 
     /// # Errors
-    /// [`ServiceError::Busy`] if there is no memory.
+    /// `busy` if there is no memory.
     pub(crate) fn reserve(
         &self,
         filter: Option<&RecordFilter>,

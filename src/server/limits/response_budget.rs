@@ -90,7 +90,7 @@ impl ResponseBudget {
     /// if the connection has one response at a time anyway.
     ///
     /// # Errors
-    /// The error of `read`; [`ServiceError::Busy`] if there is no memory for too long.
+    /// The error of `read`; `busy` if there is no memory for too long.
     pub(crate) async fn read<T, F: Future<Output = Result<T, ServiceError>>>(
         &self,
         limit: Option<&OverflowLimit>,
@@ -117,7 +117,7 @@ impl ResponseBudget {
     /// Reserves memory for a response that exists already. It can't wait, since no budget would count it meanwhile.
     ///
     /// # Errors
-    /// [`ServiceError::Busy`] if there is no memory.
+    /// `busy` if there is no memory.
     pub(crate) fn try_reserve(
         &self,
         limit: Option<&OverflowLimit>,
@@ -183,6 +183,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
+    use crate::error::StableCode;
 
     const WAIT: Duration = Duration::from_secs(10);
     const RECORD_BYTES: usize = 4 << 20;
@@ -204,7 +205,10 @@ mod tests {
     async fn large_responses_wait_for_memory_and_others_pass_them() {
         let budget = budget();
         let first = read(&budget, 32 << 20).await.expect("memory");
-        assert!(matches!(read(&budget, 32 << 20).await, Err(ServiceError::Busy { .. })));
+        assert!(matches!(
+            read(&budget, 32 << 20).await,
+            Err(ServiceError { code: StableCode::Busy, .. })
+        ));
         let sending = first.attach_to(vec![1, 2, 3]);
         let mut second = pin!(read(&budget, 32 << 20));
         assert!(second.as_mut().now_or_never().is_none(), "it waits");

@@ -86,6 +86,7 @@ pub(crate) fn check_unit(timestamp_us: Option<u64>) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::StableCode;
 
     #[test]
     fn the_likely_unit_is_named() {
@@ -118,7 +119,7 @@ mod tests {
         }
         for timestamp_us in [us(now + 2 * hour), Some(u64::MAX)] {
             let rejected = check(hour, timestamp_us).expect_err("too far");
-            assert!(matches!(rejected, ServiceError::TimestampAhead { .. }), "{rejected}");
+            assert!(rejected.code == StableCode::TimestampAhead, "{rejected}");
             check(Duration::MAX, timestamp_us).expect("it may be anything");
         }
     }

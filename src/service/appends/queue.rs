@@ -1,7 +1,7 @@
 //! The budget for batches that wait to be appended, and a queue within it.
 //!
 //! A batch reserves its share before it is queued, and keeps it until it has a result. So a caller that gets
-//! [`ServiceError::Busy`] knows that nothing of its batch was appended.
+//! `busy` knows that nothing of its batch was appended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ pub struct LocalLogConfig {
     pub max_waiting_batches: usize,
     /// The size at which a group takes no further batch. Default 1 MiB.
     pub max_group_bytes: u64,
-    /// The enqueue timeout: how long an append waits for queue capacity before it fails with [`ServiceError::Busy`].
+    /// The enqueue timeout: how long an append waits for queue capacity before it fails with `busy`.
     /// Default 5 s.
     pub room_wait: Duration,
 }
@@ -88,7 +88,7 @@ impl QueueBudget {
             Err(_) => {
                 let permit = Arc::clone(&self.capacity).acquire_many_owned(bytes);
                 let permit = Box::pin(timeout(self.enqueue_timeout, permit)).await;
-                permit.map_err(|_| self.busy())?.map_err(|_| ServiceError::Closed)?
+                permit.map_err(|_| self.busy())?.map_err(|_| ServiceError::closed())?
             }
         };
         let (answer, pending) = PendingAppend::new();
@@ -102,7 +102,7 @@ impl QueueBudget {
 
     fn busy(&self) -> ServiceError {
         let free = self.capacity.available_permits() as u64;
-        ServiceError::Busy { waiting_bytes: u64::from(self.max_bytes).saturating_sub(free) }
+        ServiceError::busy(u64::from(self.max_bytes).saturating_sub(free))
     }
 }
 
@@ -131,7 +131,7 @@ impl<T> Queue<T> {
 
     pub(crate) fn send(&self, item: T) -> Result<(), ServiceError> {
         let jobs = self.jobs.lock();
-        jobs.as_ref().and_then(|jobs| jobs.send(item).ok()).ok_or(ServiceError::Closed)
+        jobs.as_ref().and_then(|jobs| jobs.send(item).ok()).ok_or_else(ServiceError::closed)
     }
 
     /// Rejects further batches, including those that wait for capacity. Batches in the queue stay.
@@ -144,6 +144,7 @@ impl<T> Queue<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::StableCode;
     use crate::service::{Batch, NewRecord};
 
     struct Job {
@@ -177,7 +178,7 @@ mod tests {
         let (queue, mut waiting) = queue(Duration::from_millis(20));
         queue.push(batch(900)).await.expect("fits");
         let error = queue.push(batch(900)).await.expect_err("no capacity");
-        assert!(matches!(error, ServiceError::Busy { waiting_bytes: 964 }), "{error:?}");
+        assert_eq!(error.number("waiting_bytes"), Some(964), "{error:?}");
         drop(waiting.recv().await.expect("a job"));
         queue.push(batch(900)).await.expect("capacity again");
     }
@@ -188,7 +189,7 @@ mod tests {
         queue.push(batch(1)).await.expect("first");
         queue.push(batch(1)).await.expect("second");
         let error = queue.push(batch(1)).await.expect_err("no slot");
-        assert!(matches!(error, ServiceError::Busy { .. }), "{error:?}");
+        assert!(error.code == StableCode::Busy, "{error:?}");
     }
 
     #[tokio::test]
@@ -204,8 +205,14 @@ mod tests {
         let (queue, mut waiting) = queue(Duration::MAX);
         queue.push(batch(900)).await.expect("fits");
         let (blocked, ()) = tokio::join!(queue.push(batch(900)), async { queue.close() });
-        assert!(matches!(blocked, Err(ServiceError::Closed)), "{blocked:?}");
-        assert!(matches!(queue.push(batch(1)).await, Err(ServiceError::Closed)));
+        assert!(
+            matches!(blocked, Err(ServiceError { code: StableCode::Closed, .. })),
+            "{blocked:?}"
+        );
+        assert!(matches!(
+            queue.push(batch(1)).await,
+            Err(ServiceError { code: StableCode::Closed, .. })
+        ));
         assert_eq!(waiting.recv().await.expect("still there").batch, batch(900));
         assert!(waiting.recv().await.is_none());
     }

@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 
 use super::event::Event;
+use crate::error::StableCode;
 use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::{GroupReset, LogName, Offset, ResetOptions};
-use crate::service::error::{ANSWER_LOST, ServiceError};
+use crate::service::error::ServiceError;
 
 /// The target of these lines. The program prints them without `--verbose`.
 pub(crate) const AUDIT: &str = "proglog::audit";
@@ -146,7 +147,7 @@ impl Actor {
 }
 
 fn may_have_changed(error: &ServiceError) -> bool {
-    error.code() == ANSWER_LOST || matches!(error, ServiceError::Io(_))
+    error.code == StableCode::AnswerLost || error.code == StableCode::Io
 }
 
 fn moves(reset: &GroupReset) -> String {

@@ -47,7 +47,7 @@ impl Logs {
         let commit = self.backend.commit_access(change.clone());
         let outcomes = actor.record_access(&change, commit).await?;
         // The change is made, so no error may say that nothing was done.
-        self.backend.read_barrier().await.map_err(|_| ServiceError::AnswerLost)?;
+        self.backend.read_barrier().await.map_err(|_| ServiceError::answer_lost())?;
         Ok(outcomes)
     }
 

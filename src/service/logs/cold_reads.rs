@@ -12,6 +12,7 @@ use super::bucket::evicted::{Attempt, Evicted, unavailable};
 use super::log_copy::LogCopy;
 use super::read_permits::wait_for_download;
 use crate::bucket::{Access, Arrival};
+use crate::error::StableCode;
 use crate::log::{CommittedLog, LogError, Offset};
 use crate::service::types::chunk;
 use crate::service::{Chunk, Missing, ScanLimits, ServiceError};
@@ -26,7 +27,8 @@ pub(super) async fn unless_evicted<T: Send + 'static>(
     (offset, access): (Offset, Access),
     work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Clone + Send + 'static,
 ) -> Result<T, ServiceError> {
-    let Err(ServiceError::OutOfRange { offset: missed, lowest, next }) = local else {
+    let cause = local.as_ref().err().and_then(ServiceError::cause);
+    let Some(&LogError::OutOfRange { offset: missed, lowest, next }) = cause else {
         return local;
     };
     let deadline = Instant::now() + MAX_WAIT;
@@ -37,11 +39,12 @@ pub(super) async fn unless_evicted<T: Send + 'static>(
             None => {
                 // Without evicted records, the start may have been raised since the disk was read.
                 let start = log.evicted()?.map_or(lowest, |evicted| evicted.offsets.start);
-                return Err(ServiceError::OutOfRange {
+                return Err(LogError::OutOfRange {
                     offset: missed.min(offset),
                     lowest: start,
                     next,
-                });
+                }
+                .into());
             }
         }
     }
@@ -54,16 +57,17 @@ pub(super) async fn chunk_unless_evicted(
     from: Offset,
     limits: ScanLimits,
 ) -> Result<Chunk, ServiceError> {
-    let skips_pack = limits.skips_corrupt && matches!(local, Err(ServiceError::OutOfRange { .. }));
+    let skips_pack = limits.skips_corrupt
+        && matches!(local, Err(ServiceError { code: StableCode::OffsetOutOfRange, .. }));
     let of_pack = move |pack: &CommittedLog| chunk::read(pack.scan(from)?, &limits);
     let damage = match unless_evicted(log, local, (from, Access::Sequential), of_pack).await {
-        Err(ServiceError::Corrupt(damage)) if skips_pack => damage,
+        Err(damage) if skips_pack && damage.code == StableCode::Corrupt => damage,
         read => return read,
     };
     let end = log.evicted()?.and_then(|evicted| evicted.end_of_pack(from));
     let end = end.map(|end| limits.end.map_or(end, |limit| limit.min(end)));
     let Some(next) = end.filter(|end| from < *end) else {
-        return Err(ServiceError::Corrupt(damage));
+        return Err(damage);
     };
     let missing = Missing { offsets: from..next, reason: damage.to_string(), is_lost: false };
     Ok(Chunk { records: Vec::new(), missing: vec![missing], next })

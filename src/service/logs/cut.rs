@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::service::Logs;
+use crate::error::StableCode;
 use crate::log::copies::backup::cut::StableOffsets;
 use crate::log::{Catalog, LogEntry, LogId, LogName};
 use crate::service::ServiceError;
@@ -24,7 +25,9 @@ impl Logs {
     ) -> Result<(StableOffsets, Arc<Catalog>), ServiceError> {
         let stable = self.stable_offsets(LogEntry::needs_stable_offset).await?;
         let catalog = match self.backend.read_barrier().await {
-            Err(error) if error.code() == "catalog_damaged" && !self.backend.is_replicated() => {
+            Err(error)
+                if error.code == StableCode::CatalogDamaged && !self.backend.is_replicated() =>
+            {
                 self.backend.cached_catalog().ok_or(error)?
             }
             catalog => catalog?,

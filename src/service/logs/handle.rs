@@ -14,6 +14,7 @@ use super::bucket::evicted::Attempt;
 use super::cold_reads;
 use super::log_copy::{LogCopy, Reply};
 use crate::bucket::Access;
+use crate::error::StableCode;
 use crate::log::{
     CommittedLog, FrameForm, Frames, Log, LogError, LogId, LogName, MissingFiles, Offset,
     PackStatus, Scan, TimeRules,
@@ -129,13 +130,7 @@ impl LogHandle {
         }
         let pending = self.submit_append(append.into_duplicate_probe()).await?;
         match pending.receipt().await {
-            Err(
-                ServiceError::OffsetMismatch { .. }
-                | ServiceError::BatchTooLarge { .. }
-                | ServiceError::ReservedType { .. }
-                | ServiceError::TimestampAhead { .. }
-                | ServiceError::Failed(LogError::KeyRequired { .. } | LogError::Producer(_)),
-            ) => Ok(None),
+            Err(error) if is_about_the_batch(&error) => Ok(None),
             // After any other error, such as a lost leader, the records may be stored all the same.
             result => result.map(Some),
         }
@@ -145,7 +140,7 @@ impl LogHandle {
     /// empties the log. Holding cursors keep their records, and so do open transactions.
     ///
     /// # Errors
-    /// [`ServiceError::OutOfRange`] if `offset` is past the end; otherwise the error of the log.
+    /// `offset_out_of_range` if `offset` is past the end; otherwise the error of the log.
     pub async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
         self.copy.truncate_before(offset).await
     }
@@ -153,7 +148,7 @@ impl LogHandle {
     /// Waits until [`LogInfo::next`] is beyond `offset`: the log has that offset, and no open transaction holds it up.
     ///
     /// # Errors
-    /// [`ServiceError::Closed`] if the log is closed first. In a cluster, why this node gets no more records: another
+    /// `closed` if the log is closed first. In a cluster, why this node gets no more records: another
     /// one may have them.
     pub fn wait_for(&self, offset: Offset) -> Reply<'_, ()> {
         self.copy.wait_for(offset)
@@ -162,7 +157,7 @@ impl LogHandle {
     /// Reads the record at `offset`.
     ///
     /// # Errors
-    /// [`ServiceError::OutOfRange`] if there is no such record, [`ServiceError::Corrupt`] if its bytes are not those
+    /// `offset_out_of_range` if there is no such record, `corrupt` if its bytes are not those
     /// that were written, and `aborted` if its transaction was aborted.
     pub fn read(&self, offset: Offset) -> Reply<'_, Record> {
         // The futures of reads are boxed, so that they don't enlarge that of every handler and stream.
@@ -202,7 +197,7 @@ impl LogHandle {
     /// records are skipped, and count against the limits, so a chunk may be empty although more records follow.
     ///
     /// # Errors
-    /// [`ServiceError::OutOfRange`]; and [`ServiceError::Corrupt`] if the first record is damaged, unless the limits
+    /// `offset_out_of_range`; and `corrupt` if the first record is damaged, unless the limits
     /// say to skip damaged records.
     pub fn scan(&self, from: Offset, limits: ScanLimits) -> Reply<'_, Chunk> {
         Box::pin(async move {
@@ -260,7 +255,7 @@ impl LogHandle {
     /// Reads the first records of a range as they are stored: at least one, unless the range is empty.
     ///
     /// # Errors
-    /// [`ServiceError::OutOfRange`], and [`ServiceError::Corrupt`] if the first record is damaged.
+    /// `offset_out_of_range`, and `corrupt` if the first record is damaged.
     pub(crate) fn frames(&self, range: Range<Offset>, form: FrameForm) -> Reply<'_, Frames> {
         Box::pin(async move {
             self.read_barrier(Some(range.start)).await?;
@@ -343,5 +338,22 @@ impl LogHandle {
 impl fmt::Debug for LogHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("LogHandle")
+    }
+}
+
+/// Whether the log has looked at a batch and its producer, and has rejected them.
+fn is_about_the_batch(error: &ServiceError) -> bool {
+    match error.code {
+        StableCode::OffsetMismatch
+        | StableCode::BatchTooLarge
+        | StableCode::ReservedType
+        | StableCode::TimestampAhead
+        | StableCode::KeyRequired
+        | StableCode::BadProducer
+        | StableCode::SequenceReused
+        | StableCode::SequenceOutOfOrder
+        | StableCode::ProducerUnknown => true,
+        StableCode::ProducerFenced => error.transaction_error().is_none(),
+        _ => false,
     }
 }

@@ -79,7 +79,7 @@ impl dyn LogCopy + '_ {
     ) -> Result<T, ServiceError> {
         let (sender, result) = oneshot::channel();
         self.with_log(Box::new(move |log| work(log).map(|done| drop(sender.send(done))))).await?;
-        result.await.map_err(|_| ServiceError::Closed)
+        result.await.map_err(|_| ServiceError::closed())
     }
 
     /// Like [`query`](Self::query), with the records that clients may see.

@@ -61,6 +61,7 @@ use self::schedule::{Policy, Schedule, Shape, Situation, Step};
 use self::urgency::Urgency;
 use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::WholeLog;
+use crate::error::StableCode;
 use crate::log::{
     Catalog, CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId, LogSettings,
     Offset, PackOptions, PackStatus, Waiting, max_segment_bytes,
@@ -301,7 +302,7 @@ impl Packer {
         }
 
         refresh_status(log, policy, schedule)?;
-        let is_broken = log.problem().is_some_and(|it| !matches!(it, ServiceError::DiskFull(_)));
+        let is_broken = log.problem().is_some_and(|it| it.code != StableCode::DiskFull);
         if !run::may_pack(&*self.table) || is_broken {
             return Ok(());
         }

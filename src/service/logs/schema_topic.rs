@@ -10,6 +10,7 @@ use arc_swap::ArcSwap;
 use tokio::time::Instant;
 
 use crate::decoding::{Contents, DEFAULT_TOPIC, MAX_CONTENTS_BYTES, SchemaIndex};
+use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::log::{Catalog, CatalogError, LogError, LogId, LogName};
 use crate::service::blocking::spawn_blocking;
@@ -94,7 +95,7 @@ impl Schemas {
             schemas.latest.store(Arc::clone(&snapshot));
             Ok::<_, ServiceError>(snapshot)
         });
-        read.await.map_err(ServiceError::of_task)?
+        read.await.map_err(ServiceError::internal)?
     }
 
     fn may_continue(&self, snapshot: &Snapshot, log: &LogHandle) -> bool {
@@ -135,7 +136,7 @@ impl Snapshot {
             purged_to,
             ..Snapshot::default()
         };
-        if let Some(damage @ ServiceError::Damaged(_)) = info.refusal {
+        if let Some(damage) = info.refusal.filter(|error| error.code == StableCode::Damaged) {
             snapshot.note_damage(&damage.to_string());
         } else if log.first_lost().is_some() {
             snapshot.note_damage("its first segment is lost");
@@ -172,7 +173,7 @@ impl Snapshot {
         let Chunk { records, missing, next } = chunk;
         if next <= self.next {
             let message = format!("reading {DEFAULT_TOPIC} makes no progress at offset {next}");
-            return Err(ServiceError::Internal { message });
+            return Err(ServiceError::internal(message));
         }
         let index = Arc::clone(&self.index);
         let apply = move || {
@@ -182,7 +183,7 @@ impl Snapshot {
             }
             index.contents()
         };
-        self.contents = spawn_blocking(apply).await.map_err(ServiceError::of_task)?;
+        self.contents = spawn_blocking(apply).await.map_err(ServiceError::internal)?;
         self.next = next;
 
         // An operator has accepted the loss of the records that a repair has discarded.

@@ -10,8 +10,9 @@ use tokio::task::spawn_blocking;
 
 use super::schema_topic::{Schemas, Snapshot};
 use crate::decoding::{Decoded, Embedding, Part, Side, Style, Subjects};
+use crate::error::StableCode;
 use crate::log::LogName;
-use crate::service::{Record, ServiceError, UPGRADE_NEEDED};
+use crate::service::{Record, ServiceError};
 use crate::text::decoded_record::framed;
 
 /// Decodes the records of one request.
@@ -53,7 +54,7 @@ impl Decoder {
         }
         // Trouble in the topic of schemas must not make other topics unreadable.
         let read = self.schemas.read_confirmed().await;
-        let is_behind = read.as_ref().is_err_and(|error| error.code() != UPGRADE_NEEDED);
+        let is_behind = read.as_ref().is_err_and(|error| error.code != StableCode::UpgradeNeeded);
         let snapshot = read.unwrap_or_else(|_| self.schemas.latest());
         // Anyone who may produce can write any id into a record, and would learn that schema from the result.
         let subjects =
@@ -78,7 +79,7 @@ impl Decoder {
             decoder.decode(&record).write_field(decoder.embedding, &mut field);
             field
         };
-        spawn_blocking(decode).await.map_err(ServiceError::of_task)
+        spawn_blocking(decode).await.map_err(ServiceError::internal)
     }
 }
 

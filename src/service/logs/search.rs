@@ -130,7 +130,7 @@ async fn select_apart(
     limits: ScanLimits,
 ) -> Result<Found, ServiceError> {
     let run = move || select(found, scanned, &filter, decoder.as_ref(), &limits, MAX_STEP_TIME);
-    spawn_blocking(run).await.map_err(|error| ServiceError::Internal { message: error.to_string() })
+    spawn_blocking(run).await.map_err(ServiceError::internal)
 }
 
 /// A comma and the field that says where the pattern matches a value, if the filter asks for that.

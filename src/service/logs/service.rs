@@ -8,11 +8,12 @@ use tokio::sync::oneshot;
 use super::backend::{Backend, LogTable};
 use super::handle::LogHandle;
 use super::retention::size_limit_status;
+use crate::error::StableCode;
 use crate::log::{
     Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
     LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange, describe_hole,
 };
-use crate::service::{NO_LEADER, ServiceError};
+use crate::service::ServiceError;
 
 /// All logs of a server, with their cursors. Every call is linearizable, and every change durable when it returns.
 ///
@@ -245,8 +246,8 @@ impl fmt::Debug for Logs {
 /// The result of a read that follows a change. The change is made, so no error may say that nothing was done.
 pub(super) fn after_change<T>(read: Result<T, ServiceError>) -> Result<T, ServiceError> {
     match read {
-        Err(error) if error.code() == NO_LEADER || matches!(error, ServiceError::Closed) => {
-            Err(ServiceError::AnswerLost)
+        Err(error) if error.code == StableCode::NoLeader || error.code == StableCode::Closed => {
+            Err(ServiceError::answer_lost())
         }
         read => read,
     }

@@ -3,6 +3,7 @@
 //! The times of damaged and lost records are unknown. They lie between those of their readable neighbours.
 
 use super::handle::LogHandle;
+use crate::error::StableCode;
 use crate::log::LogName;
 use crate::service::{Offset, ScanLimits, ServiceError};
 use crate::text::remedy::warn_of_lost_start;
@@ -28,7 +29,7 @@ pub(crate) async fn end_of_span(
     while at < end {
         let chunk = match log.scan(at, limits).await {
             // The record was removed meanwhile, which the read reports if it needs it.
-            Err(ServiceError::OutOfRange { .. }) => break,
+            Err(ServiceError { code: StableCode::OffsetOutOfRange, .. }) => break,
             chunk => chunk?,
         };
         if let Some(newer) = chunk.records.iter().find(|it| it.timestamp_us >= Some(time_us)) {

@@ -125,7 +125,7 @@ impl LogCopy for LocalLog {
             match state.wait_for(|now| now.stable_offset > offset || now.end.is_some()).await {
                 Ok(now) if now.stable_offset > offset => Ok(()),
                 Ok(now) => Err(now.end.clone().unwrap_or(LogError::Closed).into()),
-                Err(_) => Err(ServiceError::Closed),
+                Err(_) => Err(ServiceError::closed()),
             }
         })
     }

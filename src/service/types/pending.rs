@@ -22,7 +22,7 @@ pub struct Receipt {
 #[derive(Debug)]
 pub struct PendingAppend(oneshot::Receiver<Result<Receipt, ServiceError>>);
 
-/// Sends the result of a [`PendingAppend`]. If it is dropped without one, the caller gets [`ServiceError::AnswerLost`].
+/// Sends the result of a [`PendingAppend`]. If it is dropped without one, the caller gets `answer_lost`.
 #[derive(Debug)]
 pub struct AppendAnswer(oneshot::Sender<Result<Receipt, ServiceError>>);
 
@@ -44,9 +44,9 @@ impl PendingAppend {
     /// Waits for the outcome, and tells also whether the batch was a duplicate.
     ///
     /// # Errors
-    /// Why the batch wasn't appended, or [`ServiceError::AnswerLost`].
+    /// Why the batch wasn't appended, or `answer_lost`.
     pub async fn receipt(self) -> Result<Receipt, ServiceError> {
-        self.0.await.unwrap_or(Err(ServiceError::AnswerLost))
+        self.0.await.unwrap_or_else(|_| Err(ServiceError::answer_lost()))
     }
 }
 
@@ -66,6 +66,10 @@ impl Future for PendingAppend {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let result = ready!(Pin::new(&mut self.0).poll(context));
-        Poll::Ready(result.unwrap_or(Err(ServiceError::AnswerLost)).map(|receipt| receipt.appended))
+        Poll::Ready(
+            result
+                .unwrap_or_else(|_| Err(ServiceError::answer_lost()))
+                .map(|receipt| receipt.appended),
+        )
     }
 }

@@ -37,8 +37,8 @@ impl ProgressNote {
     /// The error of calls until the log is open.
     pub(in crate::service) fn refusal(&self) -> ServiceError {
         match self.reason_to_wait() {
-            Some(reason) => ServiceError::Failed(LogError::WaitsForCluster { reason }),
-            None => ServiceError::Starting { progress: self.get() },
+            Some(reason) => ServiceError::from(LogError::WaitsForCluster { reason }),
+            None => ServiceError::starting(self.get()),
         }
     }
 

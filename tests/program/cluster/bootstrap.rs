@@ -5,7 +5,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use proglog::log::{LogConfig, LogError};
 use proglog::testing::cluster::{Node, NodeConfig, Peer, Seeds};
-use proglog::testing::service::ServiceError;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
@@ -76,7 +75,9 @@ async fn an_expected_offset_holds_on_every_node() {
             ..batch(&["wrong"])
         };
         let error = log.append(wrong).await.expect_err("another offset");
-        let ServiceError::OffsetMismatch { expected, next } = error else { panic!("{error}") };
+        let Some(&LogError::OffsetMismatch { expected, next }) = error.cause() else {
+            panic!("{error}")
+        };
         assert_eq!((expected.0, next.0), (7, 1 + number as u64));
         let right = proglog::service::Batch { expected_offset: Some(next), ..batch(&["right"]) };
         assert_eq!(log.append(right).await.expect("the next offset").first_offset, next);

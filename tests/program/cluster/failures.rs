@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use proglog::log::{LogError, Offset};
 use proglog::testing::cluster::{NodeConfig, Timing};
+use proglog::testing::error::StableCode;
 use proglog::testing::service::{
     ClusterChange, DiskUse, DiskWatch, Retention, ServerInfo, ServiceError, Watermarks,
 };
@@ -40,7 +41,16 @@ async fn what_was_acknowledged_survives_the_leader() {
                     let value = format!("{round}.{number}");
                     match log.append(batch(&[&value])).await {
                         Ok(appended) => drop(acknowledged.insert(appended.first_offset, value)),
-                        Err(ServiceError::AnswerLost | ServiceError::Failed(_)) => {}
+                        Err(ServiceError {
+                            code:
+                                StableCode::AnswerLost
+                                | StableCode::NoLeader
+                                | StableCode::CatchingUp
+                                | StableCode::TakesNoPart
+                                | StableCode::Starting
+                                | StableCode::UpgradeNeeded,
+                            ..
+                        }) => {}
                         Err(error) => panic!("{error}"),
                     }
                 }
@@ -229,7 +239,10 @@ async fn a_node_without_a_quorum_stops_within_seconds() {
     let pending = log.submit(batch(&["y"])).await.expect("it is accepted");
     let closed = timeout(Duration::from_secs(9), nodes.node(leader).close()).await;
     closed.expect("before a container is killed").expect("a clean end");
-    assert!(matches!(pending.await, Err(ServiceError::AnswerLost)), "nobody knows");
+    assert!(
+        matches!(pending.await, Err(ServiceError { code: StableCode::AnswerLost, .. })),
+        "nobody knows"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -325,9 +338,15 @@ async fn a_node_that_was_removed_does_not_pass_off_its_records_as_all() {
     nodes.log(leader).change_cluster(change).await.expect("it is removed");
     nodes.append(leader, &["y"]).await;
     let rejected = timeout(PATIENCE, next).await.expect("who waits learns of it").expect("a task");
-    assert!(matches!(rejected, Err(ServiceError::Failed(LogError::Removed))), "{rejected:?}");
+    assert!(
+        matches!(&rejected, Err(error) if matches!(error.cause(), Some(LogError::Removed))),
+        "{rejected:?}"
+    );
     let scanned = nodes.log(removed).scan(Offset(1), all_records()).await;
-    assert!(matches!(scanned, Err(ServiceError::Failed(LogError::Removed))), "{scanned:?}");
+    assert!(
+        matches!(&scanned, Err(error) if matches!(error.cause(), Some(LogError::Removed))),
+        "{scanned:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proglog::log::{LogError, Offset};
 use proglog::testing::cluster::{Node, NodeConfig, Seeds, StoppedServer};
-use proglog::testing::service::{ClusterChange, ServerInfo, ServerRole, ServiceError};
+use proglog::testing::service::{ClusterChange, ServerInfo, ServerRole};
 use tokio::time::timeout;
 
 use crate::nodes::{Nodes, batch, config, listen};
@@ -109,7 +109,7 @@ async fn a_leader_that_removed_itself_does_not_join_again() {
     nodes.start(leader).await;
     until("it says that it was removed", async || {
         let refusal = nodes.log(leader).info().refusal?;
-        matches!(refusal, ServiceError::Failed(LogError::Removed)).then_some(())
+        matches!(refusal.cause(), Some(LogError::Removed)).then_some(())
     })
     .await;
     let servers = nodes.log((leader + 1) % 3).cluster().expect("a cluster").servers;

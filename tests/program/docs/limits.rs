@@ -309,7 +309,7 @@ async fn of_calls_and_bytes_in_flight_on_a_connection() {
 async fn of_the_batches_of_a_stream() {
     let (appends, mut asked) = unbounded_channel();
     let append = Box::new(move |batch, response| drop(appends.send((batch, response))));
-    let log = FakeLog { append, ..FakeLog::rejecting(ServiceError::Closed) };
+    let log = FakeLog { append, ..FakeLog::rejecting(ServiceError::closed()) };
     let server = Server::of_fake(log, defaults());
     let [n_batches, n_bytes] = limits_of("batches of one `ProduceStream`")[..] else {
         panic!("two")
@@ -341,7 +341,7 @@ async fn of_the_batches_of_a_stream() {
 async fn of_what_a_stream_reads_at_a_time() {
     let (scans, mut asked) = unbounded_channel();
     let on_scan = Box::new(move |limits| _ = scans.send(limits));
-    let log = FakeLog { on_scan, ..FakeLog::rejecting(ServiceError::Closed) };
+    let log = FakeLog { on_scan, ..FakeLog::rejecting(ServiceError::closed()) };
     let server = Server::of_fake(log, defaults());
     let mut client = server.client().await;
     let mut scanned = async || match timeout(PATIENCE, asked.recv()).await {

@@ -8,7 +8,6 @@
 //! `page` reads the documentation, and `failures` lists every error.
 
 mod commands;
-mod failures;
 #[allow(dead_code, reason = "the README's example: that it compiles is what counts")]
 mod library_example;
 mod limits;

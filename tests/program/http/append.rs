@@ -215,18 +215,13 @@ fn a_log_that_takes_nothing_says_why_and_when_to_come_back() {
         LogError::DiskFull { action: "write to", path: "0.store".into(), source }
     };
     for (error, status, code, retry_after) in [
-        (ServiceError::Busy { waiting_bytes: 5 }, 503, "busy", Some("1")),
-        (ServiceError::Closed, 503, "closed", Some("10")),
+        (ServiceError::busy(5), 503, "busy", Some("1")),
+        (ServiceError::closed(), 503, "closed", Some("10")),
         (full().into(), 507, "disk_full", None),
-        (
-            ServiceError::DiskNearlyFull { used_percent: 97, low_percent: 90 },
-            507,
-            "disk_nearly_full",
-            Some("5"),
-        ),
+        (ServiceError::disk_nearly_full(97, 90), 507, "disk_nearly_full", Some("5")),
         (LogError::Failed { cause: Box::new(LogError::Closed) }.into(), 503, "failed", None),
         (
-            ServiceError::OffsetMismatch { expected: Offset(1), next: Offset(2) },
+            ServiceError::from(LogError::OffsetMismatch { expected: Offset(1), next: Offset(2) }),
             412,
             "offset_mismatch",
             None,

@@ -18,7 +18,7 @@ pub(crate) fn gated_log() -> (FakeLog, Gate) {
     let gate = Gate(Arc::new(Mutex::new(Some(Vec::new()))));
     let of_log = gate.clone();
     let append = Box::new(move |_, waiting| of_log.let_in(waiting));
-    (FakeLog { append, ..FakeLog::rejecting(ServiceError::Closed) }, gate)
+    (FakeLog { append, ..FakeLog::rejecting(ServiceError::closed()) }, gate)
 }
 
 impl Gate {

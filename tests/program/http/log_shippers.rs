@@ -188,7 +188,7 @@ fn an_event_without_a_split_is_rejected_with_a_hint() {
 
 #[test]
 fn transient_errors_get_a_status_that_shippers_retry() {
-    let nearly_full = ServiceError::DiskNearlyFull { used_percent: 97, low_percent: 90 };
+    let nearly_full = ServiceError::disk_nearly_full(97, 90);
     let server = Server::over(FakeLog::rejecting(nearly_full), defaults());
     let response = post(&server, "lines", "text/plain", "a");
     response.problem(503, "disk_nearly_full");

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::thread;
 
 use proglog::log::LogConfig;
+use proglog::log::LogError;
 use proglog::testing::service::{Offset, ServiceError};
 
 use crate::http::support::{FakeLog, Server, defaults, produce_body};
@@ -106,10 +107,10 @@ fn a_record_over_the_limit_is_rejected_and_one_at_the_limit_is_not() {
 /// Creates a log with a lost record, which panics at all other reads and is too busy for appends.
 fn broken() -> FakeLog {
     let before_read = |offset| match offset {
-        Offset(0) => Err(ServiceError::Lost { offset }),
+        Offset(0) => Err(ServiceError::from(LogError::Lost { offset })),
         _ => panic!("on purpose"),
     };
-    FakeLog { before_read, ..FakeLog::rejecting(ServiceError::Busy { waiting_bytes: 5 }) }
+    FakeLog { before_read, ..FakeLog::rejecting(ServiceError::busy(5)) }
 }
 
 #[test]

@@ -94,10 +94,10 @@ fn an_event_stream_waits_for_the_log_and_then_continues() {
 #[test]
 fn an_event_stream_begins_without_a_leader_so_that_browsers_come_back() {
     for (before_read, code) in [
-        ((|_| Err(ServiceError::Failed(LogError::NoLeader))) as fn(_) -> _, "no_leader"),
-        (|_| Err(ServiceError::Failed(LogError::CatchingUp)), "catching_up"),
+        ((|_| Err(ServiceError::from(LogError::NoLeader))) as fn(_) -> _, "no_leader"),
+        (|_| Err(ServiceError::from(LogError::CatchingUp)), "catching_up"),
     ] {
-        let log = FakeLog { before_read, ..FakeLog::rejecting(ServiceError::Closed) };
+        let log = FakeLog { before_read, ..FakeLog::rejecting(ServiceError::closed()) };
         let server = Server::over(log, defaults());
         let mut client = server.connect();
         client.write(request_with("GET", "/v1/records", &[("Accept", EVENTS)], b""));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use proglog::log::{LogId, LogName, LogSettings};
 use proglog::testing::cluster::simulation::{Fault, flush_bucket};
-use proglog::testing::service::{Batch, ClusterChange, NewRecord, Offset, Producer, ServiceError};
+use proglog::testing::service::{Batch, ClusterChange, NewRecord, Offset, Producer};
 
 use super::checks::{name_of, read_whole};
 use super::requests::{GET_ROOT, Health, PUT_MANIFEST, PUT_ROOT};
@@ -198,8 +198,7 @@ pub(crate) fn missed_eviction(seed: u64) -> Outcome {
         let removed = cluster.call(absent, async move |logs| {
             logs.get(&LogName::default(), None).await?.read(Offset(start.0 - 1)).await
         });
-        let is_gone =
-            matches!(removed, Err(ServiceError::OutOfRange { lowest, .. }) if lowest == start);
+        let is_gone = matches!(removed, Err(ref error) if error.removed_before() == Some(start));
         assert!(is_gone, "STALE: the log starts at {start}, but {absent} says {removed:?}");
     }
     conclude(cluster)

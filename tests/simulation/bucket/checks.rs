@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use proglog::log::{LogError, LogName};
+use proglog::log::LogName;
 use proglog::testing::cluster::Node;
 use proglog::testing::cluster::simulation::{first_local, flush_bucket};
+use proglog::testing::error::StableCode;
 use proglog::testing::service::ServiceError;
 
 use crate::cluster::Cluster;
@@ -17,7 +18,7 @@ pub(super) fn name_of(output: Output) -> LogName {
 
 /// Whether a flush has failed because the cluster is fenced.
 pub(super) fn is_fenced(error: &ServiceError) -> bool {
-    matches!(error, ServiceError::Failed(LogError::BucketRejected { reason }) if reason.contains("fenced"))
+    error.code == StableCode::BucketRejected && error.to_string().contains("fenced")
 }
 
 /// Reads a log from its start. Also returns how many of the records were evicted before the read began.

@@ -8,8 +8,8 @@ use super::super::partition::{CopyState, Partition};
 use super::super::{check, transfer};
 use super::KafkaPass;
 use crate::backup::error::BackupError;
-use crate::backup::error::kafka::BEHIND;
 use crate::backup::error::kafka::KafkaCopyError;
+use crate::error::StableCode;
 use crate::log::copies::backup::kafka_source::Progress;
 use crate::log::{Catalog, LogEntry, Offset};
 use crate::text::time::now_us;
@@ -74,7 +74,7 @@ impl KafkaPass<'_> {
         session.observer.end_progress();
         copied?;
 
-        let is_behind = |failure: &BackupError| failure.code() == BEHIND;
+        let is_behind = |failure: &BackupError| failure.code() == StableCode::IncompleteCopy;
         let behind = partitions.iter().filter(|it| it.failure.as_ref().is_some_and(is_behind));
         self.unfinished.add(&session, behind.map(|it| it.entry.name.clone()).collect())
     }
@@ -213,6 +213,6 @@ mod tests {
         });
         assert!(repeated.is_ok());
         assert!(partitions[..20].iter().all(|it| !it.is_due && it.failure.is_none()));
-        assert_eq!(partitions[20].failure.as_ref().unwrap().code(), BEHIND);
+        assert_eq!(partitions[20].failure.as_ref().unwrap().code(), StableCode::IncompleteCopy);
     }
 }

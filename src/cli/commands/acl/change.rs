@@ -14,6 +14,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::stderr;
 use crate::client::kafka::{KafkaClient, KafkaError, KafkaErrorKind};
+use crate::error::StableCode;
 use crate::log::access::{AclRule, PatternType, Permission, ResourceType, WILDCARD};
 use crate::text::words::{counted, named_up_to};
 use crate::wire::kafka::acls::AclBinding;
@@ -125,8 +126,7 @@ pub(super) fn remove(
             missing.unwrap_or_default()
         );
         let hint = "`acl list` shows the stored rules; the operation, --prefixed, --host and --deny have to fit, too";
-        // Command error `no_such_rule`: None of the rules to remove is stored. `proglog acl list` shows those that are.
-        return Err(Failure::new(Exit::Failed, "no_such_rule", message).hint(hint).into());
+        return Err(Failure::new(StableCode::NoSuchRule, message).hint(hint).into());
     }
 
     print(&found, context, out)?;

@@ -12,6 +12,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
 use crate::client::kafka::KafkaClient;
+use crate::error::StableCode;
 use crate::security::check_stored_name;
 use crate::text::words::named_up_to;
 
@@ -62,7 +63,8 @@ pub(super) fn run(
 
     // After a restore a server has no rules, and a regular export must not replace the saved ones then.
     if lines.is_empty() {
-        let failure = Failure::new(Exit::Precondition, "acl", "the server has no rules to export");
+        let failure = Failure::new(StableCode::Acl, "the server has no rules to export")
+            .exit(Exit::Precondition);
         return Err(failure
             .hint("if it was restored, import the rules that you have saved")
             .into());

@@ -16,6 +16,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
 use crate::cli::reporting::streams::stdin;
+use crate::error::StableCode;
 use crate::log::access::{AccessChange, AclRule, Permission};
 use crate::text::words::counted;
 use crate::text_file::decode;
@@ -84,7 +85,7 @@ fn read_rules(path: &Path) -> Result<BTreeSet<AclRule>, Failure> {
     read.map_err(|error| Failure::io("read", path, &error))?;
 
     let invalid = |reason: String| {
-        Failure::new(Exit::Usage, "acl", format!("{}: {reason}", path.display()))
+        Failure::new(StableCode::Acl, format!("{}: {reason}", path.display()))
             .hint("nothing was imported: correct the file, and run the command again")
     };
     let text = decode(&bytes).map_err(|reason| invalid(format!("{reason}; {OTHER_KIND}")))?;

@@ -5,9 +5,9 @@ use std::io::{self, Write};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, print_table};
+use crate::error::StableCode;
 use crate::log::access::{AclRule, Operation, PatternType, Permission, ResourceType};
 use crate::wire::kafka::acls::AclBinding;
 
@@ -32,7 +32,7 @@ impl RuleLine {
         for rule in rules {
             lines.push(RuleLine::of(rule).ok_or_else(|| {
                 let message = format!("the server has a kind of rule that proglog lacks: {rule:?}");
-                Failure::new(Exit::Failed, "kafka_protocol", message)
+                Failure::new(StableCode::KafkaProtocol, message)
             })?);
         }
         lines.sort_by(|one, other| (!one.is_deny(), one).cmp(&(!other.is_deny(), other)));

@@ -5,10 +5,8 @@ use std::io;
 use super::record_fault::RecordFault;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::listed;
+use crate::error::StableCode;
 use crate::records::NewRecord;
-
-/// The error code if an append was sent, but no response arrived.
-const OUTCOME_UNKNOWN: &str = "outcome_unknown";
 
 /// A place in the inputs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,13 +43,15 @@ impl BatchError {
         rejection: Failure,
     ) -> Self {
         let first = lines[0];
-        if rejection.code == "key_required" {
+        if rejection.code == StableCode::KeyRequired {
             let keyless = records.iter().position(|record| record.key.is_none());
             return BatchError::NoKey { first, keyless: lines[keyless.unwrap_or(0)] };
         }
         match RecordFault::of(&rejection) {
             Some(fault) => BatchError::Record(first, fault),
-            None if rejection.code == OUTCOME_UNKNOWN => BatchError::Unknown(first, rejection),
+            None if rejection.code == StableCode::OutcomeUnknown => {
+                BatchError::Unknown(first, rejection)
+            }
             None => BatchError::Rejected(first, rejection),
         }
     }
@@ -82,14 +82,15 @@ impl PartialBatch {
         let stored = partitions.filter(|partition| !has_failed(partition)).collect();
         // A part whose sync has failed may be in its log.
         let may_be_stored = |(_, failure): &&(u32, Failure)| {
-            [OUTCOME_UNKNOWN, "io", "disk_full"].contains(&&*failure.code)
+            [StableCode::OutcomeUnknown, StableCode::Io, StableCode::DiskFull]
+                .contains(&failure.code)
         };
         let unknown =
             failed.iter().filter(may_be_stored).map(|(partition, _)| *partition).collect();
         let (partition, mut failure) = failed.remove(0);
         failure.message = format!("in partition {partition}: {}", failure.message);
         // The client's hint is meant for programs.
-        if failure.code == OUTCOME_UNKNOWN {
+        if failure.code == StableCode::OutcomeUnknown {
             failure.hint = None;
         }
         Box::new(PartialBatch {

@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 use crate::records::time_rules::TooFarAhead;
 
 /// A fault of a single record.
@@ -20,11 +20,11 @@ impl RecordFault {
     /// The fault of the record, if the batch had only one and that is the reason.
     pub(crate) fn of(rejection: &Failure) -> Option<RecordFault> {
         let number = |name| rejection.fields.get(name).and_then(Value::as_u64);
-        match &*rejection.code {
-            "record_too_large" => {
+        match rejection.code {
+            StableCode::RecordTooLarge => {
                 Some(RecordFault::TooLarge { bytes: number("bytes")?, max: number("max")? })
             }
-            "timestamp_ahead" => Some(RecordFault::TimestampAhead {
+            StableCode::TimestampAhead => Some(RecordFault::TimestampAhead {
                 timestamp_us: number("timestamp_us")?,
                 latest_us: number("latest_us")?,
             }),
@@ -35,7 +35,7 @@ impl RecordFault {
 
 impl From<TooFarAhead> for Failure {
     fn from(TooFarAhead { timestamp_us, latest_us }: TooFarAhead) -> Failure {
-        Failure::new(Exit::Failed, "timestamp_ahead", "a record's time is too far in the future")
+        Failure::new(StableCode::TimestampAhead, "a record's time is too far in the future")
             .field("timestamp_us", timestamp_us)
             .field("latest_us", latest_us)
     }
@@ -44,7 +44,10 @@ impl From<TooFarAhead> for Failure {
 /// Whether a single record may be the reason, so that the rest of the batch would be accepted.
 pub(crate) fn may_be_of_one_record(rejection: &Failure) -> bool {
     matches!(
-        &*rejection.code,
-        "record_too_large" | "batch_too_large" | "timestamp_ahead" | "timestamp_unit"
+        rejection.code,
+        StableCode::RecordTooLarge
+            | StableCode::BatchTooLarge
+            | StableCode::TimestampAhead
+            | StableCode::TimestampUnit
     )
 }

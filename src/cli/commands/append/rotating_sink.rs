@@ -9,6 +9,7 @@ use std::thread;
 use super::sink::{Part, Sink, Stored};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 use crate::log::{CatalogReader, Log, Offset, TimeRules};
 use crate::retention::enforcer::TICK;
 use crate::retention::rotation::{Appender, Rotation, RotationConfig};
@@ -105,7 +106,8 @@ impl RotatingSink<'_> {
     /// Whether free space is all that the log needs. A sync that has failed for lack of it may have lost records.
     fn only_lacks_space(&self, failure: &Failure) -> bool {
         // A round that can't start a segment leaves the log rejecting appends, too.
-        matches!(&*failure.code, "disk_full" | "failed") && self.log.permanent_rejection().is_none()
+        matches!(failure.code, StableCode::DiskFull | StableCode::Failed)
+            && self.log.permanent_rejection().is_none()
     }
 
     /// Returns once the batch is worth repeating, or fails with `failure` after a signal.

@@ -5,10 +5,10 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::suggestions::fill_name;
+use crate::error::StableCode;
 use crate::log::{CatalogReader, LogName, LogSettings};
 use crate::retention::Retention;
 use crate::retention::rotation::{Obstacle, RotationConfig};
@@ -138,8 +138,6 @@ impl RotationArgs {
             }
         };
         let message = format!("{} can't be used in {dir}: {obstacle}", self.flag());
-        // Command error `cannot_rotate`: `append --rotate` can't limit a backup, a directory with a bucket, or a
-        // compacted log. Nothing was read.
-        Err(Failure::new(Exit::Precondition, "cannot_rotate", message).hint(hint))
+        Err(Failure::new(StableCode::CannotRotate, message).hint(hint))
     }
 }

@@ -12,10 +12,10 @@ use super::schema_check::SchemaCheck;
 use super::sink::{Part, Sink, Stored, TopicSink};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::log_failure;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::cli::target;
 use crate::client::{LogStatus, TopicProducer, TopicProducerConfig};
+use crate::error::StableCode;
 use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, LogSummary, Offset, TimeRules};
 use crate::records::partitioner::KeyCheck;
 use crate::service::Batch;
@@ -23,9 +23,6 @@ use crate::service::Batch;
 /// The size limit of a batch. A server takes messages of 4 MiB or more, whatever its records may have; half of that
 /// leaves space for the encoding.
 const MAX_BATCH_BYTES: u64 = 2 << 20;
-
-/// The error code for an authenticated client that lacks the permission.
-const PERMISSION_DENIED: &str = "permission_denied";
 
 const RAISE_LIMIT: &str = "if it is meant to fit, raise --max-record-bytes of the server, or of the named log if that has its own";
 
@@ -47,7 +44,7 @@ pub(super) fn append(
     let status = match status {
         Ok(status) => Some(status),
         // A client that may append but not read can't ask for the server's limit, so the default is assumed.
-        Err(error) if error.code() == PERMISSION_DENIED => None,
+        Err(error) if error.stable_code() == StableCode::PermissionDenied => None,
         Err(error) => return Err(Failure::from(&error).into()),
     };
 
@@ -87,7 +84,7 @@ pub(super) fn append(
 /// Fails before any input is read if the server would reject every record.
 fn check_ready(status: &LogStatus, expected: Option<u64>) -> Result<(), Failure> {
     if let Some((code, message)) = &status.refusal {
-        let failure = Failure::new(log_failure::exit_by_code(code), code.clone(), message.clone());
+        let failure = Failure::new(StableCode::named(code), message.clone());
         return Err(failure.hint("records can still be read; don't stop the server before you have looked at its log, which says what to do"));
     }
     let next = status.append_offset;

@@ -5,9 +5,9 @@ use std::io;
 
 use serde::Serialize;
 
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, is_zero};
+use crate::error::StableCode;
 use crate::log::{Appended, Durability, Offset};
 
 /// A message names the records of this many partitions. JSON has all of them.
@@ -86,7 +86,7 @@ impl Tally {
     /// The failure if standard output can't be written to. It says what was appended, so that nobody appends it again.
     pub(crate) fn not_printed(&self, error: &io::Error) -> Failure {
         let message = format!("can't write to standard output: {error}; {}", self.describe());
-        self.add_to(Failure::new(Exit::Failed, "io", message))
+        self.add_to(Failure::new(StableCode::Io, message))
     }
 
     /// Adds the counts to a failure, for programs.

@@ -18,9 +18,9 @@ use tokio::time::{sleep, timeout};
 use super::age_watch::{SharedTime, age};
 use crate::cli::commands::serve::{CANNOT_LISTEN, ListenAddress};
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
+use crate::error::StableCode;
 use crate::telemetry::{ExpositionFormat, standby_metrics};
 
 /// These limits keep clients from using up the files and the memory that the backup needs.
@@ -43,7 +43,7 @@ impl MetricsPort {
         context: &Context,
     ) -> Result<MetricsPort, Failure> {
         let cannot_listen = |error: io::Error| {
-            Failure::new(Exit::Failed, "io", format!("{CANNOT_LISTEN} {address}: {error}"))
+            Failure::new(StableCode::Io, format!("{CANNOT_LISTEN} {address}: {error}"))
                 .hint("give --metrics-addr an address of this machine with a free port")
         };
         let runtime = runtime()?;

@@ -17,11 +17,12 @@ use crate::cli::reporting::progress;
 use crate::cli::reporting::retention_notes::note_fast_codecs;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::stop::Stop;
+use crate::error::ErrorClass;
+use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::log::LogEntry;
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::as_of::AsOf;
-use crate::text::error_class::ErrorClass;
 
 /// The pause between two passes of `--follow`.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -37,7 +38,7 @@ pub(super) struct Run<'a> {
 }
 
 pub(super) fn is_signal(failure: &Failure) -> bool {
-    failure.code == "interrupted"
+    failure.code == StableCode::Interrupted
 }
 
 impl<'a> Run<'a> {

@@ -22,6 +22,7 @@ use super::workload::{Measurement, StopFlag, Workload};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 /// The number of records that are synced one by one on this machine, for comparison.
 const FLOOR_RECORDS: u64 = 500;
@@ -35,7 +36,7 @@ impl ServerBench<'_> {
         out: &mut impl Write,
     ) -> anyhow::Result<Exit> {
         let runtime = Runtime::new().map_err(|error| {
-            Failure::new(Exit::Failed, "io", format!("can't start the runtime: {error}"))
+            Failure::new(StableCode::Io, format!("can't start the runtime: {error}"))
         })?;
         let one = self.workload(1, self.n_records.div_ceil(10));
         let many = self.workload(self.n_clients, self.n_records);
@@ -125,7 +126,7 @@ async fn next(
                     None => Ok(None),
                     Some(Ok(measured)) => measured.map(Some),
                     Some(Err(error)) => {
-                        Err(Failure::new(Exit::Failed, "internal", error.to_string()).into())
+                        Err(Failure::new(StableCode::Internal, error.to_string()).into())
                     }
                 };
             }

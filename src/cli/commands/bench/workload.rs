@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::histogram::Histogram;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 /// The number and size of the records, and how they are shared out.
 #[derive(Clone, Copy, Debug)]
@@ -60,9 +60,7 @@ pub(crate) struct StopFlag<'a>(pub(crate) &'a AtomicBool);
 impl StopFlag<'_> {
     pub(crate) fn check(self) -> anyhow::Result<()> {
         if self.0.load(Ordering::Relaxed) {
-            return Err(
-                Failure::new(Exit::Interrupted, "interrupted", "stopped by a signal").into()
-            );
+            return Err(Failure::new(StableCode::Interrupted, "stopped by a signal").into());
         }
         Ok(())
     }
@@ -120,7 +118,7 @@ pub(crate) fn on_threads(
 }
 
 fn panicked() -> anyhow::Error {
-    Failure::new(Exit::Failed, "internal", "a thread of the benchmark panicked").into()
+    Failure::new(StableCode::Internal, "a thread of the benchmark panicked").into()
 }
 
 #[cfg(test)]

@@ -13,8 +13,8 @@ use x509_parser::parse_x509_certificate;
 
 use super::certificate_files::CertificateFiles;
 use super::period::{Period, display_seconds, now_seconds};
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 use crate::security::{clean_pem, read_secret};
 
 /// The name of the CA's files.
@@ -40,8 +40,7 @@ impl Ca {
         let files = CertificateFiles::new(dir, CA_NAME);
         if !files.certificate.exists() {
             let message = format!("there is no CA in {}", dir.display());
-            // Command error `no_authority`: The directory has no CA. `proglog certs init` makes one.
-            let failure = Failure::new(Exit::Failed, "no_authority", message);
+            let failure = Failure::new(StableCode::NoAuthority, message);
             return Err(failure.hint("`proglog certs init` makes one, in the directory of --out"));
         }
         let pem = fs::read(&files.certificate)
@@ -75,9 +74,8 @@ impl Ca {
 }
 
 fn load_key(path: &Path) -> Result<KeyPair, Failure> {
-    // Command error `authority_key`: The CA's key can't be read, or other users may read it.
     let secret = read_secret(path)
-        .map_err(|error| Failure::new(Exit::Failed, "authority_key", error.to_string()))?;
+        .map_err(|error| Failure::new(StableCode::AuthorityKey, error.to_string()))?;
     let pem = clean_pem(secret.expose());
     let pem = str::from_utf8(pem.expose()).map_err(|_| bad(path, "is not valid PEM"))?;
     // The parser's message isn't shown, because it may quote the key.
@@ -109,8 +107,7 @@ fn check(
 
 fn bad(path: &Path, reason: &str) -> Failure {
     let text = path.display().to_string();
-    // Command error `bad_authority`: The CA's certificate or key is invalid, or they don't belong together.
-    Failure::new(Exit::Failed, "bad_authority", format!("{text} {reason}"))
+    Failure::new(StableCode::BadAuthority, format!("{text} {reason}"))
         .field("path", text)
         .hint("`proglog certs init --out DIR` creates a new CA in another directory")
 }

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::temporary_file;
+use crate::error::StableCode;
 
 const MODE_OF_CERTIFICATES: u32 = 0o644;
 const MODE_OF_KEYS: u32 = 0o600;
@@ -81,8 +81,7 @@ fn publish(file: NamedTempFile, path: &Path, replace: bool) -> Result<(), Failur
 fn exists(path: &Path) -> Failure {
     let text = path.display().to_string();
     let message = format!("{text} exists already: nothing was written");
-    // Command error `exists`: A certificate or a key exists already, so nothing was written. `--force` replaces it.
-    Failure::new(Exit::Failed, "exists", message).field("path", text)
+    Failure::new(StableCode::Exists, message).field("path", text)
 }
 
 #[cfg(test)]

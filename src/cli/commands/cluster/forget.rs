@@ -11,6 +11,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result};
 use crate::cli::reporting::suggestions::fill_name;
 use crate::cluster::StoppedServer;
+use crate::error::StableCode;
 
 pub(super) fn run(context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let found = StoppedServer::inspect(&context.dir).map_err(|error| not_done(&error))?;
@@ -33,6 +34,5 @@ fn has_begun(found: &StoppedServer, cluster: &str) -> Failure {
     let hint = "`proglog cluster remove NAME` takes a node out of a cluster that has others; keep the directory until \
                 that has succeeded";
     let name = found.membership.server.as_ref().map_or("NAME", |peer| &peer.name);
-    // Command error `has_begun`: `cluster forget` has changed nothing, because the node's cluster has formed.
-    Failure::new(Exit::Precondition, "has_begun", message).hint(fill_name(hint, name))
+    Failure::new(StableCode::HasBegun, message).hint(fill_name(hint, name))
 }

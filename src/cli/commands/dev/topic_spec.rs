@@ -7,6 +7,7 @@ use crate::cli::commands::serve::ServeArgs;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
 use crate::cli::target::Directory;
+use crate::error::StableCode;
 use crate::log::{LogEntry, LogName, MAX_PARTITIONS, TopicAction, TopicChange};
 use crate::service::kafka_settings::topic_settings::{Accepted, SET};
 use crate::wire::kafka::request::ConfigChange;
@@ -43,7 +44,9 @@ impl TopicSpec {
         let n_partitions = self.n_partitions.unwrap_or(default);
         let action = TopicAction::Create { n_partitions, settings: accepted.settings.settings() };
         match dir.apply_to_topic(&self.change(action, accepted), server.max_logs()) {
-            Err(failure) if failure.code == "topic_exists" => self.update(&dir, server, failure),
+            Err(failure) if failure.code == StableCode::TopicExists => {
+                self.update(&dir, server, failure)
+            }
             created => created,
         }
     }

@@ -8,8 +8,8 @@ use crate::cli::reporting::applied_settings::AppliedSettings;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::topic_notes::describe_restore;
 use crate::client::LogStatus;
+use crate::error::StableCode;
 use crate::log::{Checksums, LogName};
-use crate::service::{NO_LEADER, TAKES_NO_PART};
 use crate::text::time::display_time;
 use crate::wire::v1::GetHealthResponse;
 
@@ -22,8 +22,10 @@ const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<Info, Failure> {
     let connected = args.connect(address, log, false, &[]);
     let (server, status) = connected.map_err(|failure| explain_timeout(failure, address, args))?;
-    let status = status.map_err(|error| match error.code() {
-        NO_LEADER | TAKES_NO_PART | "catching_up" => Failure::from(&error).hint(UNCONFIRMED_HINT),
+    let status = status.map_err(|error| match error.stable_code() {
+        StableCode::NoLeader | StableCode::TakesNoPart | StableCode::CatchingUp => {
+            Failure::from(&error).hint(UNCONFIRMED_HINT)
+        }
         _ => Failure::from(&error),
     })?;
 
@@ -55,7 +57,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
 
 /// Adds the server's own problems to a timeout. A server whose disk hangs can still name those.
 fn explain_timeout(failure: Failure, address: &str, args: &ServerArgs) -> Failure {
-    if failure.code != "deadline" {
+    if failure.code != StableCode::Deadline {
         return failure;
     }
     let Ok(server) = args.client(address) else { return failure };

@@ -15,6 +15,7 @@ use crate::cli::reporting::output::{
     binary_bytes, counted, exact_bytes, named, print_json, print_result,
 };
 use crate::cli::target::{Target, entry_of};
+use crate::error::StableCode;
 use crate::log::{
     CatalogError, Change, LogError, LogName, LogSettings, LogSummary, SettingKey, SettingsChange,
 };
@@ -32,7 +33,8 @@ const LIMITS: [SettingKey; 5] = [
 ];
 
 /// The failures of a server that can't be reached. The change would wait for it a second time.
-const UNREACHABLE: [&str; 3] = ["unavailable", "deadline", "no_leader"];
+const UNREACHABLE: [StableCode; 3] =
+    [StableCode::Unavailable, StableCode::Deadline, StableCode::NoLeader];
 
 /// What a change is going to remove.
 #[derive(Default)]
@@ -60,7 +62,7 @@ impl Forecast {
             return Ok(Forecast::default());
         }
         match Forecast::of(target, name, change) {
-            Err(failure) if !UNREACHABLE.contains(&&*failure.code) => Ok(Forecast::default()),
+            Err(failure) if !UNREACHABLE.contains(&failure.code) => Ok(Forecast::default()),
             forecast => forecast,
         }
     }

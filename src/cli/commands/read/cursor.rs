@@ -20,6 +20,7 @@ use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::signals::stop_flag;
 use crate::cli::target::{Bounds, Target};
+use crate::error::StableCode;
 use crate::log::{CursorUpdate, Expected, LogEntry, Offset, ReadStop};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
@@ -157,9 +158,7 @@ impl Consumer<'_> {
         CommandFailure { message, has_run }: CommandFailure,
         stopping: &AtomicBool,
     ) -> Failure {
-        // Command error `command_failed`: The command that `read` runs for each batch has failed. The cursor stays
-        // before that batch.
-        let failure = |message| Failure::new(Exit::Failed, "command_failed", message);
+        let failure = |message| Failure::new(StableCode::CommandFailed, message);
         let Some(Range { start: first, end }) = self.written.take().filter(|_| has_run) else {
             return failure(format!("{message}; the cursor stays where it was"))
                 .hint("the next run gets the same records again");

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use super::printer::{Printer, Progress};
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::signals::stop_flag;
+use crate::error::StableCode;
 use crate::log::{LogError, LogReader, Offset, Scan};
 
 /// How long to wait for a record before checking whether to stop.
@@ -22,7 +22,7 @@ pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 fn removed(error: LogError) -> anyhow::Error {
     let LogError::NoSuchLog { dir } = &error else { return error.into() };
     let message = format!("{} was removed while it was followed", dir.display());
-    let failure = Failure::new(Exit::NotInLog, "log_replaced", message);
+    let failure = Failure::new(StableCode::LogReplaced, message);
     failure
         .field("dir", dir.display().to_string())
         .hint("run it again once there is a log; `--offset start` begins with its first record")

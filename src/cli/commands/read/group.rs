@@ -17,6 +17,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, is_reader_gone};
+use crate::error::StableCode;
 use crate::log::{LogName, Offset, TopicSummary};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
@@ -154,7 +155,7 @@ impl<'a> Consumer<'a> {
     ) -> Failure {
         let failure = |input: &str, advice: &str| {
             let message = format!("{}{input}; the group stays before this batch", command.message);
-            Failure::new(Exit::Failed, "command_failed", message)
+            Failure::new(StableCode::CommandFailed, message)
                 .hint(format!("the next run gets the same records again{advice}"))
         };
 

@@ -11,6 +11,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::target::{Target, entry_of};
+use crate::error::StableCode;
 use crate::log::{
     CatalogError, CursorUpdate, Expected, GroupReset, LogError, LogName, LogSummary, Offset,
     ResetOptions, ResetTo,
@@ -91,7 +92,7 @@ impl<'a> GroupOffsets<'a> {
         let first = &partitions[0];
         match self.commit(partitions) {
             // Stored rules allow no plain cursors, so a new group has to get its topic first.
-            Err(failure) if failure.code == "permission_denied" && self.is_empty() => {
+            Err(failure) if failure.code == StableCode::PermissionDenied && self.is_empty() => {
                 self.reset(first, ResetTo::Offset(first.position()))?;
                 self.commit(partitions)
             }
@@ -102,7 +103,7 @@ impl<'a> GroupOffsets<'a> {
     /// Makes the topic one of the group's. Only a reset does that; until then, its offsets are plain cursors.
     fn claim_topic(&self, first: &Partition) -> Result<(), Failure> {
         let topics = match self.target.group(self.group) {
-            Err(failure) if failure.code == "no_such_group" => Vec::new(),
+            Err(failure) if failure.code == StableCode::NoSuchGroup => Vec::new(),
             group => group?.summary.topics,
         };
         if topics.iter().any(|it| it.topic == self.topic.as_str()) {
@@ -152,7 +153,7 @@ fn not_committed(failure: Failure) -> Failure {
     let message =
         format!("the commit has failed, so the last records may come again: {}", failure.message);
     let failure = Failure { message, ..failure };
-    if failure.code == "cursor_mismatch" {
+    if failure.code == StableCode::CursorMismatch {
         return failure.hint(
             "a reset or another reader has moved the group; the next run goes on from there",
         );

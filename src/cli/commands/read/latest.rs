@@ -15,6 +15,7 @@ use crate::cli::reporting::output::counted;
 use crate::cli::reporting::progress;
 use crate::cli::system::rescue;
 use crate::cli::target::{Bounds, Gap, ScanRequest, Target};
+use crate::error::StableCode;
 use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef};
 use crate::records::filter::RecordFilter;
 
@@ -220,7 +221,7 @@ fn is_stale(before: &LogSummary, after: &LogSummary) -> bool {
 fn stale(log: &LogName) -> Failure {
     let message =
         format!("delete markers of {log} may have been purged before the read got to them");
-    Failure::new(Exit::NotInLog, "compacted", message)
+    Failure::new(StableCode::Compacted, message)
         .field("log", log.as_str())
         .hint("run it again; if that fails, too, raise the log's --retain-deletes")
 }

@@ -7,6 +7,7 @@ use std::ops::Range;
 use super::args::ReadArgs;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::{ScanRequest, Scanner};
+use crate::error::StableCode;
 use crate::log::{Offset, RecordRef};
 use crate::records::filter::RecordFilter;
 use crate::text::read_range::ReadRange;
@@ -181,5 +182,5 @@ impl<'a> TailSearch<'a> {
 /// The log's new start, if a scan from `start` has failed because the log no longer has its first records.
 fn raised_start(failure: &Failure, start: Offset) -> Option<Offset> {
     let lowest = Offset(failure.fields.get("lowest")?.as_u64()?);
-    (failure.code == "offset_out_of_range" && lowest > start).then_some(lowest)
+    (failure.code == StableCode::OffsetOutOfRange && lowest > start).then_some(lowest)
 }

@@ -18,6 +18,7 @@ use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{Scanner, Target, entry_of};
+use crate::error::StableCode;
 use crate::log::{LogEntry, LogName, Offset, RecordRef, TopicSummary};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
@@ -82,7 +83,9 @@ pub(super) fn with_merge(
     };
 
     if let Err(error) = read(&mut merge, now_us)
-        && error.downcast_ref::<Failure>().is_none_or(|failure| failure.code != "interrupted")
+        && error
+            .downcast_ref::<Failure>()
+            .is_none_or(|failure| failure.code != StableCode::Interrupted)
     {
         return Err(error);
     }
@@ -283,7 +286,7 @@ fn extend(
     }
     let Some(gone) = known.into_values().next() else { return Ok(extended) };
     let message = format!("log {} was deleted while it was followed", gone.log.name);
-    Err(Failure::new(Exit::NotInLog, "log_replaced", message)
+    Err(Failure::new(StableCode::LogReplaced, message)
         .hint("run it again, for the logs that the topic has now"))
 }
 
@@ -320,7 +323,9 @@ fn tag_before(log: &LogEntry, end: Offset, target: &Target) -> Result<Option<u64
     }
     match target.frames(log, end..end) {
         Ok(frames) => Ok(frames.previous_tag),
-        Err(failure) if failure.code == "offset_out_of_range" || failure.exit == Exit::Damaged => {
+        Err(failure)
+            if failure.code == StableCode::OffsetOutOfRange || failure.exit == Exit::Damaged =>
+        {
             Ok(None)
         }
         Err(failure) => Err(failure),
@@ -333,7 +338,7 @@ fn replaced(log: &LogEntry, seen: Offset) -> Failure {
         "log {} has lost record {last} while it was followed, as after a restore",
         log.name
     );
-    Failure::new(Exit::NotInLog, "log_replaced", message)
+    Failure::new(StableCode::LogReplaced, message)
         .field("log", log.name.as_str())
         .hint("new records reuse the lost offsets: run it again, from the time that you need")
 }

@@ -18,6 +18,7 @@ use crate::cli::reporting::output::{counted, print_result, quoted};
 use crate::cli::reporting::progress;
 use crate::cli::reporting::retention_notes::note_restored_retention;
 use crate::cli::system::blocking_client::runtime;
+use crate::error::StableCode;
 use crate::log::LogName;
 use crate::log::fs::OsFileSystem;
 use crate::text::time::{display_time, now_us};
@@ -108,7 +109,7 @@ impl BucketArgs {
             .block_on(Restore::prepare(Arc::clone(&bucket), scope, at_us, dir))
             .map_err(|error| {
                 let failure = Failure::from(&error);
-                if failure.code == "no_such_log" {
+                if failure.code == StableCode::NoSuchLog {
                     failure.hint(format!("if it was deleted, give --at a time before that; `proglog bucket verify {url}` lists the \
                          current logs and the saved times"))
                 } else {
@@ -154,9 +155,7 @@ fn check_objects(restore: &Restore, url: &str) -> Result<(), Failure> {
         "keep the old server's disk, which may have the only copy; `proglog bucket verify {url}` lists the objects: \
          bring them back, or {otherwise}"
     );
-    Err(Failure::new(Exit::Damaged, "bucket_damaged", message)
-        .hint(hint)
-        .field("lost_objects", n_lost))
+    Err(Failure::new(StableCode::BucketDamaged, message).hint(hint).field("lost_objects", n_lost))
 }
 
 /// Prints what was restored, and what it lacks.

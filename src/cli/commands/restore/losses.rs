@@ -3,14 +3,12 @@
 use std::path::Path;
 
 use crate::backup::Source;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::suggestions::{LOG, flag};
 use crate::cli::target::Target;
+use crate::error::StableCode;
 use crate::log::{LogEntry, Offset};
 use crate::text::words::{counted, offset_range, quoted};
-
-pub(super) const CODE: &str = "backup_lacks_records";
 
 /// The most logs that the failure names.
 const MAX_NAMED: usize = 10;
@@ -50,13 +48,15 @@ pub(super) fn check(
         "use an intact or an older backup, or add --accept-loss to restore all other records. `proglog -d {dir} verify \
          --all` lists the damage"
     );
-    Err(Failure::new(Exit::Damaged, CODE, message).hint(hint).field("log", first.name.as_str()))
+    Err(Failure::new(StableCode::BackupLacksRecords, message)
+        .hint(hint)
+        .field("log", first.name.as_str()))
 }
 
 /// `None` if no segment is missing. The restore itself reports any other damage.
 fn find(backup: &Target, log: &LogEntry) -> Option<Loss> {
     let bounds = match backup.bounds_to_copy(log, Offset(0)) {
-        Err(error) if error.code() == "log_missing" => {
+        Err(error) if error.stable_code() == StableCode::LogMissing => {
             return Some(Loss { text: format!("all segments of {}", log.name), start: None });
         }
         bounds => bounds.ok()?,

@@ -7,9 +7,9 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::backup::Source;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::Target;
+use crate::error::StableCode;
 use crate::log::copies::backup::source_starts::SourceStart;
 use crate::log::{CatalogReader, LogEntry, LogName, LogSettings, Offset};
 use crate::text::time::now_us;
@@ -90,9 +90,7 @@ pub(crate) fn check(removed: &[Removed], accepts_loss: bool) -> Result<(), Failu
             "{logs}: the source has removed records that the backup never got, so deleted keys could return"
         );
         if !accepts_loss {
-            // Command error `deleted_keys`: A restore of a compacted topic could bring deleted keys back. Follow the
-            // hint, or accept that with `--accept-loss`.
-            let failure = Failure::new(Exit::Precondition, "deleted_keys", risk);
+            let failure = Failure::new(StableCode::DeletedKeys, risk);
             return Err(failure.hint("add --accept-loss to restore the older records, and to accept that deleted keys may return with them"));
         }
         tracing::warn!("{risk}");

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use super::removed::{groups_from, warn_of_jumps};
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::rescue;
 use crate::cli::target::Target;
+use crate::error::StableCode;
 use crate::log::copies::backup::set_aside::TopicCopy;
 use crate::log::{CatalogReader, DeletedRecords, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::time::display_time;
@@ -94,8 +94,7 @@ fn choose_copies(mut reader: CatalogReader, choice: &Choice<'_>) -> Result<Catal
     let is_unknown = |id: &&LogId| copies.iter().flatten().all(|copy| copy.id != **id);
     if let Some(id) = choice.ids.iter().find(is_unknown) {
         let message = format!("no copy of the given topics has the id {id}");
-        // Command error `no_such_copy`: No copy in the backup has the `--id`. Leave the flag out to list the copies.
-        let failure = Failure::new(Exit::Precondition, "no_such_copy", message);
+        let failure = Failure::new(StableCode::NoSuchCopy, message);
         return Err(failure.hint("leave out --id; if a topic has several copies, they are listed"));
     }
     for (topic, copies) in choice.topics.iter().zip(&copies) {
@@ -163,9 +162,7 @@ fn ask_for_id(
     let message = format!(
         "the backup has set aside a copy of {topic}, so --id has to name one of its copies"
     );
-    // Command error `ambiguous_copy`: The backup has several copies of the topic. Choose one of those that the hint
-    // lists, with `--id`.
-    Failure::new(Exit::Precondition, "ambiguous_copy", message)
+    Failure::new(StableCode::AmbiguousCopy, message)
         .hint(lines.join("\n  "))
         .field("topic", topic.as_str())
         .field("copies", documents)
@@ -206,12 +203,10 @@ fn check_deleted(deleted: &[Deleted], accepts_loss: bool) -> Result<(), Failure>
     let of_aborts = logs_that(deleted, |it| it.may_lack_aborts).map(|logs| {
         format!("{logs}: the backup may have missed an abort, so aborted records could return")
     });
-    // Command error `missed_aborts`: The backup may have missed an abort, so a restore could bring aborted records
-    // back. `--accept-loss` accepts that.
-    let code = if of_keys.is_some() { "deleted_keys" } else { "missed_aborts" };
+    let code = if of_keys.is_some() { StableCode::DeletedKeys } else { StableCode::MissedAborts };
     let risks = Vec::from_iter(of_keys.into_iter().chain(of_aborts));
     if !risks.is_empty() && !accepts_loss {
-        let failure = Failure::new(Exit::Precondition, code, risks.join("; "));
+        let failure = Failure::new(code, risks.join("; "));
         return Err(failure.hint("add --accept-loss to restore the deleted records, and to accept that those keys or records may return with them"));
     }
     for risk in risks {

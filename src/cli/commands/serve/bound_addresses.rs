@@ -13,11 +13,11 @@ use tokio::time::sleep;
 use super::embedding::ReadyAddresses;
 use super::listen_args::Ports;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::streams::{flush_stderr, is_stdout_full};
 use crate::cli::system::running_server::RunningServer;
+use crate::error::StableCode;
 use crate::service::vitals::Vitals;
 
 const STDOUT_RETRY: Duration = Duration::from_millis(100);
@@ -40,7 +40,7 @@ impl BoundAddresses {
         let address = |listener: Option<&TcpListener>| {
             let address = listener.map(TcpListener::local_addr).transpose();
             address.map(|address| address.map(|address| address.to_string())).map_err(|error| {
-                Failure::new(Exit::Failed, "io", format!("can't find out the port: {error}"))
+                Failure::new(StableCode::Io, format!("can't find out the port: {error}"))
             })
         };
         let http = address(ports.clients.http.as_ref())?.unwrap_or_default();

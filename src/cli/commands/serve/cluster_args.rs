@@ -12,12 +12,12 @@ use super::interface::{Exposure, Interface};
 use super::known_node::{KnownNode, no_cluster};
 use super::listen_args::Advertised;
 use crate::cli::parsing::flag_requirements;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::logging::CLUSTER;
 use crate::cluster::{
     MAX_RECORD_BYTES, NodeConfig, Peer, PeerTls, Seeds, Timing, parse_address, parse_name,
 };
+use crate::error::StableCode;
 use crate::log::LogConfig;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles};
 use crate::server::reachable;
@@ -184,8 +184,7 @@ impl ClusterArgs {
         let files = (&self.peer_tls_cert, &self.peer_tls_key, &self.peer_tls_ca);
         let (Some(cert), Some(key), Some(ca)) = files else { return Ok(None) };
         let identity = IdentityFiles { cert: cert.clone(), key: key.clone() };
-        // Command error `tls`: A certificate or a key for TLS can't be read or used.
-        let unusable = |error| Failure::new(Exit::Usage, "tls", format!("{error}"));
+        let unusable = |error| Failure::new(StableCode::Tls, format!("{error}"));
         let server = TlsFiles { identity: identity.clone(), client_ca: Some(ca.clone()) };
         let client =
             ClientTlsOptions { ca: ca.clone(), identity: Some(identity), server_name: None };

@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use tokio::net::{TcpListener, TcpSocket};
 
 use super::address::{ListenAddress, is_private};
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 /// The listen backlog. The usual 128 are too few for a
 /// client that opens 1,000 at once: the rest is dropped, and retried after a second or more.
@@ -57,7 +57,7 @@ impl<'a> Interface<'a> {
         name: &'a ListenAddress,
     ) -> Result<Interface<'a>, Failure> {
         let addresses = name.resolve().map_err(|error| {
-            Failure::new(Exit::Failed, "io", format!("can't look up {name}: {error}"))
+            Failure::new(StableCode::Io, format!("can't look up {name}: {error}"))
                 .hint(format!("name an address of this machine with {flag}, such as 127.0.0.1:0"))
         })?;
         Ok(Interface { flag, name, addresses })
@@ -91,7 +91,7 @@ impl<'a> Interface<'a> {
         } else {
             format!("choose another address with {flag}")
         };
-        Failure::new(Exit::Failed, "io", format!("{CANNOT_LISTEN} {name}: {error}")).hint(hint)
+        Failure::new(StableCode::Io, format!("{CANNOT_LISTEN} {name}: {error}")).hint(hint)
     }
 }
 

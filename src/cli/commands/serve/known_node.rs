@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use crate::cli::commands::cluster::hints::migration_hint;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir::is_log;
 use crate::cluster::{Membership, Peer};
+use crate::error::StableCode;
 use crate::log::LogError;
 
 /// The node that the directory belongs to, if any.
@@ -34,7 +34,7 @@ impl KnownNode {
             && name != other
         {
             let message = format!("{} belongs to the node {name}, not to {other}", dir.display());
-            return Err(Failure::new(Exit::Usage, "usage", message)
+            return Err(Failure::new(StableCode::Usage, message)
                 .hint(format!("use --node-name {name}, or name another directory with --dir")));
         }
         Ok(Some(KnownNode { peer }))

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::task;
 
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::reporting::logging::LIFECYCLE;
 use crate::cli::reporting::{copy_time, node_advice};
 use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
+use crate::error::StableCode;
 use crate::log::{Log, LogConfig, LogError};
 use crate::service::vitals::ScrubState;
 use crate::service::{
@@ -133,7 +133,7 @@ impl LocalOpener {
             served.bucket.check_unused().await?;
         }
         task::spawn_blocking(|| self.open()).await.map_err(|error| {
-            Failure::new(Exit::Failed, "internal", format!("opening the log failed: {error}"))
+            Failure::new(StableCode::Internal, format!("opening the log failed: {error}"))
         })?
     }
 

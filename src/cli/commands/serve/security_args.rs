@@ -11,10 +11,10 @@ use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
 use super::http_origin::parse_origin;
 use super::interface::Exposure;
 use crate::cli::parsing::flag_requirements;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::client::identity_provider::{as_url, keys_at};
+use crate::error::StableCode;
 use crate::security::tls::{IdentityFiles, ServerTls, TlsFiles};
 use crate::security::{
     AccessList, AccessListConfig, AclLimits, DEFAULT_LEEWAY, Guard, GuardConfig, ProviderKeys,
@@ -203,7 +203,9 @@ impl SecurityArgs {
             guard = guard.with_stored_access(Arc::default());
         }
         if let Some(path) = &self.users_file {
-            guard = guard.with_users(Users::open(path).map_err(|error| unusable("users", &error))?);
+            guard = guard.with_users(
+                Users::open(path).map_err(|error| unusable(StableCode::Users, &error))?,
+            );
         }
         if self.has_key_url() && !self.safeguards().has_acl {
             tracing::warn!("this server {KEY_URL_WITHOUT_ACL}");
@@ -217,7 +219,7 @@ impl SecurityArgs {
         };
         let client_ca = self.tls_client_ca.clone();
         let files = TlsFiles { identity: IdentityFiles { cert, key }, client_ca };
-        ServerTls::load(files).map(Some).map_err(|error| unusable("tls", &error))
+        ServerTls::load(files).map(Some).map_err(|error| unusable(StableCode::Tls, &error))
     }
 
     fn verifier(&self) -> Result<Option<Verifier>, Failure> {
@@ -240,12 +242,12 @@ impl SecurityArgs {
         };
         Verifier::with_providers(config, providers)
             .map(|verifier| Some(verifier.with_subject_claim(self.token_subject_claim.clone())))
-            .map_err(|error| unusable("key", &error))
+            .map_err(|error| unusable(StableCode::Key, &error))
     }
 
     fn provider(&self, url: &str) -> Result<ProviderKeys, Failure> {
         let keys = keys_at(url, self.token_key_ca.clone(), "--token-key-ca")
-            .map_err(|reason| Failure::new(Exit::Usage, "key", format!("--token-key: {reason}")))?;
+            .map_err(|reason| Failure::new(StableCode::Key, format!("--token-key: {reason}")))?;
         let has_acl = self.safeguards().has_acl;
         if self.token_issuer.is_none() || (self.token_audience.is_none() && !has_acl) {
             let message = "a URL in --token-key needs --token-issuer, and --token-audience or an ACL, because a \
@@ -265,7 +267,9 @@ impl SecurityArgs {
         let Some(policy_file) = self.acl_policy_file.clone() else { return Ok(None) };
         let config = AccessListConfig { policy_file, model_file: self.acl_model_file.clone() };
         let limits = AclLimits { forbids_deny: self.stored_access };
-        AccessList::open_within(config, limits).map(Some).map_err(|error| unusable("acl", &error))
+        AccessList::open_within(config, limits)
+            .map(Some)
+            .map_err(|error| unusable(StableCode::Acl, &error))
     }
 }
 
@@ -293,8 +297,8 @@ fn parse_host_name(text: &str) -> Result<String, String> {
 }
 
 /// The failure for a file that can't be used. The server doesn't start without the protection that was asked for.
-fn unusable(code: &'static str, error: &dyn std::error::Error) -> Failure {
-    Failure::new(Exit::Usage, code, error.to_string())
+fn unusable(code: StableCode, error: &dyn std::error::Error) -> Failure {
+    Failure::new(code, error.to_string())
 }
 
 #[cfg(test)]

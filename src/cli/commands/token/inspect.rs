@@ -17,6 +17,7 @@ use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::streams::stdin;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::identity_provider::{as_url, keys_at};
+use crate::error::StableCode;
 use crate::security::{
     MAX_TOKEN_BYTES, ProviderKeys, TokenConfig, TokenError, Unverified, Verifier,
 };
@@ -74,9 +75,8 @@ pub(super) fn run(
     let verifier = args.verifier()?;
     let token = read_token(args.file.as_deref())?;
     let token = token.trim();
-    // Command error `token`: A token or its file is invalid.
     let said = Unverified::read(token)
-        .map_err(|error| Failure::new(Exit::Failed, "token", error.to_string()))?;
+        .map_err(|error| Failure::new(StableCode::Token, error.to_string()))?;
     let now_s = now_us() / 1_000_000;
     let verdict = verifier.map(|verifier| verifier.verify(token, now_s).map(drop));
     if context.is_json() {
@@ -114,7 +114,7 @@ impl InspectArgs {
 }
 
 fn fetch_keys(url: &str) -> Result<ProviderKeys, Failure> {
-    let unusable = |message: String| Failure::new(Exit::Usage, "key", message);
+    let unusable = |message: String| Failure::new(StableCode::Key, message);
     let keys = keys_at(url, None, "SSL_CERT_FILE")
         .map_err(|reason| unusable(format!("--key: {reason}")))?;
     let fetched = runtime()?.block_on(keys.refresh());

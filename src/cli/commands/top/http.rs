@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
 use super::logs::LogState;
-use super::sample::{Look, STARTING, Sample, ServerMetrics};
+use super::sample::{Look, Sample, ServerMetrics};
 use super::scrape::MetricValues;
 use crate::cli::reporting::client_failure::{for_lack_of_tls, hint_with_flags};
 use crate::cli::reporting::exit::Exit;
@@ -22,6 +22,7 @@ use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::http::{HttpError, HttpServer, read_body};
 use crate::client::{ClientConfig, ClientError, EXPECTS_TLS, Token, authority};
+use crate::error::StableCode;
 use crate::log::{CatalogError, LogError, LogName};
 use crate::net;
 
@@ -178,7 +179,11 @@ async fn sample_log(
     let description = about.as_ref().and_then(HttpResponse::document);
 
     values.sample(description).ok_or_else(|| match about.as_ref().and_then(HttpResponse::problem) {
-        Some(problem) if problem.code == STARTING || !log.is_default() => problem.into_failure(),
+        Some(problem)
+            if StableCode::named(&problem.code) == StableCode::Starting || !log.is_default() =>
+        {
+            problem.into_failure()
+        }
         None if !log.is_default() => no_metrics(&format!("log {log}")),
         _ => server.has_no_log(),
     })
@@ -239,9 +244,7 @@ fn last_named(logs: &[LogState]) -> Option<String> {
 }
 
 fn no_metrics(subject: &str) -> Failure {
-    // Command error `no_metrics`: The server has no metrics for this log, since only its first 1,000 logs have them.
-    // Use `top --server`.
-    Failure::new(Exit::Failed, "no_metrics", format!("the server has no metrics for {subject}"))
+    Failure::new(StableCode::NoMetrics, format!("the server has no metrics for {subject}"))
         .hint("only the first 1,000 logs have them; use --server")
 }
 
@@ -257,7 +260,7 @@ impl HttpResponse {
 
 impl Problem {
     fn into_failure(self) -> Failure {
-        Failure::new(Exit::Failed, self.code, self.detail).hint(self.hint)
+        Failure::new(StableCode::named(&self.code), self.detail).exit(Exit::Failed).hint(self.hint)
     }
 }
 
@@ -301,8 +304,8 @@ impl Server {
     /// The failure for an error response, in the server's own words if it has any.
     fn rejected(&self, response: &HttpResponse) -> Failure {
         let Some(problem) = response.problem() else { return self.is_another() };
-        let hint = match problem.code.as_str() {
-            "permission_denied" => {
+        let hint = match StableCode::named(&problem.code) {
+            StableCode::PermissionDenied => {
                 "ask the operator of the server for permission for the action `metrics`".to_owned()
             }
             _ => hint_with_flags(&problem.hint).to_owned(),
@@ -314,13 +317,13 @@ impl Server {
     /// The failure if the log is being opened or closed. A client that may see only the metrics can't tell which.
     fn has_no_log(&self) -> Failure {
         let message = format!("the log of {} isn't open now", self.http.authority);
-        Failure::new(Exit::Failed, STARTING, message)
+        Failure::new(StableCode::Starting, message)
             .hint("it is being opened or closed; the server's log says more")
     }
 
     fn is_another(&self) -> Failure {
         let message = format!("{} shows no metrics of a log", self.http.authority);
-        Failure::new(Exit::Failed, "protocol", message)
+        Failure::new(StableCode::Protocol, message)
             .hint("check that the address is that of proglog's HTTP interface")
     }
 }
@@ -347,10 +350,13 @@ mod tests {
         let mut source =
             HttpSource::new(&address, &Scope::Unnamed, &ClientConfig::default()).expect("a source");
         let failure = source.sample().expect_err("there is nothing to see");
-        assert_eq!(failure.code, STARTING);
+        assert_eq!(failure.code, StableCode::Starting);
         source.denied.description = true;
         let failure = source.sample().expect_err("there is nothing to see");
-        assert_eq!((&*failure.code, failure.message.contains("isn't open now")), (STARTING, true));
+        assert_eq!(
+            (failure.code, failure.message.contains("isn't open now")),
+            (StableCode::Starting, true)
+        );
         trigger.request();
         runtime.block_on(served).expect("it stops");
         assert_eq!(source.sample().expect_err("nobody is there").code, "unavailable");

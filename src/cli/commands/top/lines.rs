@@ -13,10 +13,10 @@ use super::sampler::SampleResult;
 use super::source::WatchTarget;
 use super::units;
 use super::view::View;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{is_reader_gone, print_json};
 use crate::cli::reporting::suggestions::Scope;
+use crate::error::StableCode;
 use crate::text::time::display_time;
 
 /// How long to wait for a sample before checking whether to stop.
@@ -70,7 +70,7 @@ fn next(
 
 /// The failure if the thread that takes samples has panicked. The panic was printed already.
 pub(super) fn sampler_is_gone() -> Failure {
-    Failure::new(Exit::Failed, "internal", "the thread that takes samples is gone")
+    Failure::new(StableCode::Internal, "the thread that takes samples is gone")
 }
 
 fn print(view: &View, is_json: bool, out: &mut impl Write) -> io::Result<()> {
@@ -295,7 +295,7 @@ mod tests {
     #[test]
     fn a_server_that_cannot_be_reached_is_a_line_as_well() {
         let mut view = view_of(of_server());
-        view.take(Err(Failure::new(Exit::Failed, "unavailable", "can't reach it")));
+        view.take(Err(Failure::new(StableCode::Unavailable, "can't reach it")));
         let mut text = Vec::new();
         let mut json = Vec::new();
         print(&view, false, &mut text).expect("printed");

@@ -9,9 +9,6 @@ use super::latency::Buckets;
 use super::logs::LogState;
 use crate::service::DiskUse;
 
-/// The error code of a server whose log isn't open yet.
-pub(super) const STARTING: &str = "starting";
-
 /// The state of a log or a topic. `None` stands for what the source doesn't report. If all logs are watched, the counters
 /// cover them all, and the offsets and sizes are the default log's.
 #[derive(Clone, Debug)]

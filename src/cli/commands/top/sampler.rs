@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use super::sample::Sample;
 use super::source::SampleSource;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 /// A sample, or why it failed.
 pub(super) type SampleResult = Result<Sample, Failure>;
@@ -35,5 +35,5 @@ pub(super) fn start(
     let started = thread::Builder::new().name("sampler".to_owned()).spawn(sampling);
     started
         .map(|_| receiver)
-        .map_err(|error| Failure::new(Exit::Failed, "io", format!("can't start a thread: {error}")))
+        .map_err(|error| Failure::new(StableCode::Io, format!("can't start a thread: {error}")))
 }

@@ -12,9 +12,9 @@ use super::draw::{Palette, draw};
 use super::lines::sampler_is_gone;
 use super::sampler::SampleResult;
 use super::view::View;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::logging::ScreenGuard;
+use crate::error::StableCode;
 
 /// How long to wait for a key before checking for samples and signals.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -97,7 +97,7 @@ fn is_enough(key: KeyEvent) -> bool {
 }
 
 fn failed(error: &io::Error) -> Failure {
-    Failure::new(Exit::Failed, "io", format!("can't use the terminal: {error}"))
+    Failure::new(StableCode::Io, format!("can't use the terminal: {error}"))
         .hint("`proglog top --count N` prints lines instead")
 }
 

@@ -165,10 +165,10 @@ pub(super) mod testing {
 mod tests {
     use super::testing::{later, of_server, view_of};
     use super::*;
-    use crate::cli::reporting::exit::Exit;
+    use crate::error::StableCode;
 
     fn gone() -> Failure {
-        Failure::new(Exit::Failed, "unavailable", "can't reach it")
+        Failure::new(StableCode::Unavailable, "can't reach it")
     }
 
     #[test]

@@ -9,6 +9,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, listed};
 use crate::cli::target::{Removal, Target, TruncatePoint, Truncation, entry_of};
+use crate::error::StableCode;
 use crate::log::{LogName, LogSummary};
 use crate::text::time::now_us;
 
@@ -102,7 +103,7 @@ fn in_partition(mut failure: Failure, partition: u32, n_done: usize) -> Failure 
         _ => "the partitions before it were truncated, and those after it weren't",
     };
     failure.message = format!("partition {partition}: {}; {done}", failure.message);
-    if failure.code == "in_use" {
+    if failure.code == StableCode::InUse {
         failure.hint =
             Some("if a server has the directory, add --server HOST:PORT in place of --dir".into());
     }

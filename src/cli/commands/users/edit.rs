@@ -9,14 +9,14 @@ use std::path::Path;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::temporary_file;
+use crate::error::StableCode;
 use crate::security::syntax::users_file::UsersFile;
 use crate::security::{MAX_FILE_BYTES, read_users_file};
 
 const MODE: u32 = 0o600;
 
 pub(super) fn read(path: &Path) -> Result<UsersFile, Failure> {
-    // Command error `users`: The users file can't be read, used or written.
-    read_users_file(path).map_err(|error| Failure::new(Exit::Usage, "users", error.to_string()))
+    read_users_file(path).map_err(|error| Failure::new(StableCode::Users, error.to_string()))
 }
 
 /// Creates a file without users, so that there is one to lock.
@@ -46,7 +46,9 @@ pub(super) fn update<T>(
     if text.len() as u64 > MAX_FILE_BYTES {
         let message =
             format!("{} would exceed 1 MiB, the most that a server reads", path.display());
-        return Err(Failure::new(Exit::Failed, "users", message).hint("remove other users first"));
+        return Err(Failure::new(StableCode::Users, message)
+            .exit(Exit::Failed)
+            .hint("remove other users first"));
     }
     let new = temporary_file::write(&target, &text, MODE)?;
     copy_access(&metadata, new.as_file()).map_err(failed)?;

@@ -6,10 +6,10 @@ use std::path::Path;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use signal_hook::low_level::emulate_default_handler;
 
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::{self, stderr};
 use crate::cli::system::signals::on_stop;
+use crate::error::StableCode;
 use crate::security::{MAX_PASSWORD_BYTES, Password, PasswordError, Secret};
 use crate::text::printable::printable;
 
@@ -34,7 +34,7 @@ fn ask(name: &str) -> Result<Password, Failure> {
     let _hidden = HiddenInput::begin()?;
     let first = prompt(&format!("Password for {}: ", printable(name)))?;
     if first != prompt("The same password again: ")? {
-        return Err(Failure::new(Exit::Usage, "password", "the two passwords differ"));
+        return Err(Failure::new(StableCode::Password, "the two passwords differ"));
     }
     Ok(first)
 }
@@ -75,9 +75,9 @@ impl Drop for HiddenInput {
 }
 
 fn unusable(error: PasswordError) -> Failure {
-    Failure::new(Exit::Usage, "password", error.to_string())
+    Failure::new(StableCode::Password, error.to_string())
 }
 
 fn unreadable(error: impl Into<io::Error>) -> Failure {
-    Failure::new(Exit::Failed, "io", format!("can't read the password: {}", error.into()))
+    Failure::new(StableCode::Io, format!("can't read the password: {}", error.into()))
 }

@@ -1,9 +1,9 @@
 //! Adds and removes a stored user through Kafka's API, which takes one request for each SCRAM mechanism.
 
 use crate::cli::parsing::admin_args::Admin;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::kafka::{KafkaError, KafkaErrorKind};
+use crate::error::StableCode;
 use crate::security::Password;
 use crate::security::syntax::credential::ScramHash;
 
@@ -37,8 +37,7 @@ pub(super) fn remove(admin: &Admin, name: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let hint = "`users list` shows the stored names; a user of proglog's users file is removed with --users-file";
-    Err(Failure::new(Exit::Failed, "no_such_user", format!("no user `{name}` is stored"))
-        .hint(hint))
+    Err(Failure::new(StableCode::NoSuchUser, format!("no user `{name}` is stored")).hint(hint))
 }
 
 fn is_listed(admin: &Admin, name: &str) -> Result<bool, Failure> {

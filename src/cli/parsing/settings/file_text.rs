@@ -7,6 +7,7 @@ use std::path::Path;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 use crate::text_file;
 
 /// The size limit of a configuration file.
@@ -16,11 +17,11 @@ const MAX_BYTES: u64 = 1 << 20;
 pub(super) fn read(path: &Path) -> Result<String, Failure> {
     let bytes = read_bytes(path).map_err(|error| {
         let failure = Failure::io("read the configuration", path, &error);
-        Failure { exit: Exit::Usage, code: "config".into(), ..failure }
+        Failure { exit: Exit::Usage, code: StableCode::Config, ..failure }
     })?;
     let text = text_file::decode(&bytes).map_err(|error| {
         let path = path.display().to_string();
-        Failure::new(Exit::Usage, "config", format!("{path}: {error}")).field("path", path)
+        Failure::new(StableCode::Config, format!("{path}: {error}")).field("path", path)
     });
     text.map(Cow::into_owned)
 }

@@ -4,6 +4,7 @@ use clap::ArgMatches;
 
 use super::*;
 use crate::cli::args::command;
+use crate::cli::reporting::exit::Exit;
 
 fn parse(config: &str, words: &[&str]) -> Result<ArgMatches, Failure> {
     let (command, _) = with_config(command(), Path::new("p.toml"), config)?;
@@ -17,7 +18,7 @@ fn raw(matches: &ArgMatches, id: &str) -> Vec<String> {
 
 fn rejected(config: &str) -> String {
     let failure = parse(config, &["proglog", "info"]).expect_err(config);
-    assert_eq!((failure.exit, &*failure.code), (Exit::Usage, "config"));
+    assert_eq!((failure.exit, failure.code.name()), (Exit::Usage, "config"));
     format!("{} {}", failure.message, failure.hint.unwrap_or_default())
 }
 

@@ -27,9 +27,9 @@ pub(super) fn find_protection(
 
 /// Why the node couldn't catch up with its cluster.
 pub(super) fn of_read_index(error: ServiceError) -> RepairError {
-    match error {
-        ServiceError::Failed(LogError::NoLeader) => RepairError::NoQuorum,
-        ServiceError::DiskFull(full) => RepairError::Failed(full),
+    match error.cause() {
+        Some(LogError::NoLeader) => RepairError::NoQuorum,
+        Some(full @ LogError::DiskFull { .. }) => RepairError::Failed(full.clone()),
         _ => RepairError::NotCurrent,
     }
 }

@@ -86,7 +86,7 @@ fn new_logs_need_inodes() {
 
 #[test]
 fn the_leader_needs_a_quorum_with_space() {
-    let full = Some(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 });
+    let full = Some(ServiceError::disk_nearly_full(96, 90));
     let disk = Disk::default();
     for (rejections, is_rejected) in [
         (vec![None, None, full.clone()], false),

@@ -7,6 +7,7 @@ use thiserror::Error;
 use super::config_error::ConfigError;
 use super::offset::Offset;
 use super::transaction_error::TransactionError;
+use crate::error::StableCode;
 
 /// How much of an invalid name a message quotes.
 const MAX_QUOTED_CHARS: usize = 64;
@@ -285,43 +286,63 @@ impl CatalogError {
         CatalogError::BadGroup { name: name.chars().take(MAX_QUOTED_CHARS).collect(), reason }
     }
 
-    /// The stable name of this kind of failure, for programs.
-    #[must_use]
-    pub const fn code(&self) -> &'static str {
+    pub(crate) const fn stable_code(&self) -> StableCode {
         match self {
-            CatalogError::BadLogName { .. } => "bad_log_name",
-            CatalogError::BadLogSettings(_) => "bad_log_settings",
-            CatalogError::BadCursor { .. } => "bad_cursor",
-            CatalogError::NoSuchLog { .. } => "no_such_log",
-            CatalogError::LogExists { .. } => "log_exists",
-            CatalogError::LogReplaced { .. } => "log_replaced",
-            CatalogError::TooManyLogs { .. } => "too_many_logs",
-            CatalogError::BadTopicName { .. } => "bad_topic_name",
-            CatalogError::NoSuchTopic { .. } => "no_such_topic",
-            CatalogError::NoSuchPartition { .. } => "no_such_partition",
-            CatalogError::PartitionerMismatch { .. } => "partitioner_mismatch",
-            CatalogError::TopicExists { .. } => "topic_exists",
-            CatalogError::TopicHasHole { .. } => "topic_has_hole",
-            CatalogError::BadPartitions { .. } => "bad_partitions",
-            CatalogError::TooManyPartitions { .. } => "too_many_partitions",
-            CatalogError::Full { .. } => "catalog_full",
-            CatalogError::Damaged { .. } => "catalog_damaged",
-            CatalogError::LogMissing { .. } => "log_missing",
-            CatalogError::NoSuchCursor { .. } => "no_such_cursor",
-            CatalogError::CursorMismatch { .. } => "cursor_mismatch",
-            CatalogError::BadGroup { .. } => "bad_group",
-            CatalogError::NoSuchGroup { .. } => "no_such_group",
-            CatalogError::NoSuchOffset { .. } => "no_such_offset",
-            CatalogError::GroupActive { .. } => "group_active",
-            CatalogError::TopicRestoring { .. } => "topic_restoring",
-            CatalogError::BadRestore { .. } => "bad_restore",
-            CatalogError::BeyondRetention { .. } => "beyond_retention",
-            CatalogError::RestoreTooLarge { .. } => "restore_too_large",
-            CatalogError::TopicReplacing { .. } => "topic_replacing",
-            CatalogError::TopicBusy { .. } => "topic_busy",
-            CatalogError::TopicPaused { .. } => "topic_paused",
-            CatalogError::TopicReserved { .. } => "topic_reserved",
-            CatalogError::Transaction(error) => error.code(),
+            CatalogError::BadLogName { .. } => StableCode::BadLogName,
+            CatalogError::BadLogSettings(_) => StableCode::BadLogSettings,
+            CatalogError::BadCursor { .. } => StableCode::BadCursor,
+            CatalogError::NoSuchLog { .. } => StableCode::NoSuchLog,
+            CatalogError::LogExists { .. } => StableCode::LogExists,
+            CatalogError::LogReplaced { .. } => StableCode::LogReplaced,
+            CatalogError::TooManyLogs { .. } => StableCode::TooManyLogs,
+            CatalogError::BadTopicName { .. } => StableCode::BadTopicName,
+            CatalogError::NoSuchTopic { .. } => StableCode::NoSuchTopic,
+            CatalogError::NoSuchPartition { .. } => StableCode::NoSuchPartition,
+            CatalogError::PartitionerMismatch { .. } => StableCode::PartitionerMismatch,
+            CatalogError::TopicExists { .. } => StableCode::TopicExists,
+            CatalogError::TopicHasHole { .. } => StableCode::TopicHasHole,
+            CatalogError::BadPartitions { .. } => StableCode::BadPartitions,
+            CatalogError::TooManyPartitions { .. } => StableCode::TooManyPartitions,
+            CatalogError::Full { .. } => StableCode::CatalogFull,
+            CatalogError::Damaged { .. } => StableCode::CatalogDamaged,
+            CatalogError::LogMissing { .. } => StableCode::LogMissing,
+            CatalogError::NoSuchCursor { .. } => StableCode::NoSuchCursor,
+            CatalogError::CursorMismatch { .. } => StableCode::CursorMismatch,
+            CatalogError::BadGroup { .. } => StableCode::BadGroup,
+            CatalogError::NoSuchGroup { .. } => StableCode::NoSuchGroup,
+            CatalogError::NoSuchOffset { .. } => StableCode::NoSuchOffset,
+            CatalogError::GroupActive { .. } => StableCode::GroupActive,
+            CatalogError::TopicRestoring { .. } => StableCode::TopicRestoring,
+            CatalogError::BadRestore { .. } => StableCode::BadRestore,
+            CatalogError::BeyondRetention { .. } => StableCode::BeyondRetention,
+            CatalogError::RestoreTooLarge { .. } => StableCode::RestoreTooLarge,
+            CatalogError::TopicReplacing { .. } => StableCode::TopicReplacing,
+            CatalogError::TopicBusy { .. } => StableCode::TopicBusy,
+            CatalogError::TopicPaused { .. } => StableCode::TopicPaused,
+            CatalogError::TopicReserved { .. } => StableCode::TopicReserved,
+            CatalogError::Transaction(error) => error.stable_code(),
+        }
+    }
+
+    /// The name of the log, topic, cursor or group that the error is about.
+    pub(super) fn resource(&self) -> Option<&str> {
+        match self {
+            CatalogError::NoSuchLog { name }
+            | CatalogError::LogExists { name }
+            | CatalogError::LogReplaced { name }
+            | CatalogError::NoSuchTopic { name }
+            | CatalogError::TopicExists { name }
+            | CatalogError::TopicRestoring { name }
+            | CatalogError::TopicReplacing { name }
+            | CatalogError::TopicBusy { name }
+            | CatalogError::TopicPaused { name }
+            | CatalogError::TopicHasHole { name, .. }
+            | CatalogError::NoSuchCursor { name }
+            | CatalogError::CursorMismatch { name, .. }
+            | CatalogError::NoSuchGroup { name }
+            | CatalogError::NoSuchOffset { name, .. }
+            | CatalogError::GroupActive { name, .. } => Some(name),
+            _ => None,
         }
     }
 

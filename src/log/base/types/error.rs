@@ -3,7 +3,6 @@
 //!
 //! The messages name no flag and no command, because any program may embed the log. The command line adds those.
 
-mod codes;
 mod io_kind;
 
 use std::io;
@@ -19,6 +18,8 @@ use super::corruption::{CorruptReason, Corruption};
 use super::offset::Offset;
 use super::producer_error::ProducerError;
 use super::transaction_error::TransactionError;
+use crate::error::ErrorClass;
+use crate::error::StableCode;
 
 /// Any failure of the log layer. Cheap to clone, because one failed write is reported to every thread that waits for
 /// it.
@@ -428,6 +429,131 @@ impl From<TransactionError> for LogError {
 }
 
 impl LogError {
+    /// The name of this kind of failure, for programs. It never changes. The command line, HTTP and gRPC show the same
+    /// names.
+    #[must_use]
+    pub fn code(&self) -> &'static str {
+        self.stable_code().row().name
+    }
+
+    pub(crate) const fn stable_code(&self) -> StableCode {
+        match self {
+            LogError::OutOfRange { .. } => StableCode::OffsetOutOfRange,
+            LogError::Corrupt(_) => StableCode::Corrupt,
+            LogError::Aborted { .. } => StableCode::Aborted,
+            LogError::Evicted { .. } => StableCode::Evicted,
+            LogError::BucketDamaged { .. } => StableCode::BucketDamaged,
+            LogError::BucketUnavailable { .. } => StableCode::BucketUnavailable,
+            LogError::BucketRejected { .. } => StableCode::BucketRejected,
+            LogError::Lost { .. } => StableCode::Lost,
+            LogError::Compacted { .. } => StableCode::Compacted,
+            LogError::InUse { .. } => StableCode::InUse,
+            LogError::OffsetMismatch { .. } => StableCode::OffsetMismatch,
+            LogError::RecordTooLarge { .. } => StableCode::RecordTooLarge,
+            LogError::BatchTooLarge { .. } => StableCode::BatchTooLarge,
+            LogError::ReservedType { .. } => StableCode::ReservedType,
+            LogError::KeyRequired { .. } => StableCode::KeyRequired,
+            LogError::EmptyBatch => StableCode::EmptyBatch,
+            LogError::GapTooWide { .. } => StableCode::GapTooWide,
+            LogError::NoOffsetsLeft { .. } => StableCode::NoOffsetsLeft,
+            // A lost store isn't `damaged`, because a backup would then take its complete copy for an incomplete one.
+            LogError::Failed { .. } | LogError::StoreLost { .. } => StableCode::Failed,
+            LogError::Panicked => StableCode::Panicked,
+            LogError::WaitsForCluster { .. } => StableCode::Starting,
+            LogError::NoLeader => StableCode::NoLeader,
+            LogError::CatchingUp => StableCode::CatchingUp,
+            LogError::TakesNoPart { .. } | LogError::DiskHangs { .. } | LogError::Removed => {
+                StableCode::TakesNoPart
+            }
+            LogError::Closed => StableCode::Closed,
+            LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => StableCode::Damaged,
+            LogError::MemberDamaged { .. } | LogError::NodeDamaged { .. } => {
+                StableCode::MemberDamaged
+            }
+            LogError::ClusterMember { .. } | LogError::Migrated { .. } => StableCode::ClusterMember,
+            LogError::NewerFormat { .. } => StableCode::NewerFormat,
+            LogError::NotAMember { .. } => StableCode::NotAMember,
+            LogError::HasRecords { .. } => StableCode::HasRecords,
+            LogError::EntryRefused { .. } => StableCode::EntryRefused,
+            LogError::NoSuchEntry { .. } => StableCode::NoSuchEntry,
+            LogError::EntryMissing { .. } => StableCode::EntryMissing,
+            LogError::Committed { .. } => StableCode::Committed,
+            LogError::Replaced { .. } => StableCode::LogReplaced,
+            LogError::NoSuchLog { .. } => StableCode::NoSuchLog,
+            LogError::DanglingLink { .. } => StableCode::DanglingLink,
+            LogError::NoSuchSegment { .. } => StableCode::NoSuchSegment,
+            LogError::NotADirectory { .. } => StableCode::NotADirectory,
+            LogError::Catalog(error) => error.stable_code(),
+            LogError::Producer(error) => error.stable_code(),
+            LogError::UpgradeNeeded => StableCode::UpgradeNeeded,
+            LogError::Config(_) => StableCode::Config,
+            LogError::DiskFull { .. } => StableCode::DiskFull,
+            LogError::Io { .. } => StableCode::Io,
+        }
+    }
+
+    /// The class of the error, which gives a command's exit code.
+    pub(crate) fn class(&self) -> ErrorClass {
+        match self {
+            // A directory that doesn't exist has the same code as a named log that doesn't.
+            LogError::NoSuchLog { .. } => ErrorClass::Failed,
+            _ => self.stable_code().row().class,
+        }
+    }
+
+    /// The name of the log, topic, cursor or group that the error is about.
+    pub(crate) fn resource(&self) -> Option<&str> {
+        if let LogError::Catalog(error) = self { error.resource() } else { None }
+    }
+
+    /// The numbers in the message, by name, for programs.
+    #[must_use]
+    pub fn numbers(&self) -> Vec<(&'static str, u64)> {
+        match self {
+            LogError::OutOfRange { offset, lowest, next } => {
+                vec![("offset", offset.0), ("lowest", lowest.0), ("next", next.0)]
+            }
+            LogError::Corrupt(Corruption { segment, offset, position, .. }) => {
+                vec![("offset", offset.0), ("segment", segment.0), ("position", position.0)]
+            }
+            LogError::Lost { offset }
+            | LogError::Compacted { offset }
+            | LogError::Aborted { offset } => vec![("offset", offset.0)],
+            LogError::Evicted { offset, first_local } => {
+                vec![("offset", offset.0), ("first_local", first_local.0)]
+            }
+            LogError::OffsetMismatch { expected, next } => {
+                vec![("expected", expected.0), ("next", next.0)]
+            }
+            LogError::RecordTooLarge { bytes, max } | LogError::BatchTooLarge { bytes, max } => {
+                vec![("bytes", *bytes), ("max", *max)]
+            }
+            LogError::ReservedType { record_type } => vec![("type", u64::from(*record_type))],
+            LogError::KeyRequired { record } => vec![("record", *record)],
+            LogError::GapTooWide { segment, next, n_lost } => {
+                vec![("segment", segment.0), ("next", next.0), ("lost", *n_lost)]
+            }
+            LogError::NoOffsetsLeft { next } => vec![("next", next.0)],
+            LogError::DiskHangs { seconds } => vec![("seconds", *seconds)],
+            LogError::Damaged { n_findings, .. } => vec![("findings", *n_findings)],
+            LogError::Committed { offset, committed } => {
+                vec![("offset", offset.0), ("committed", committed.0)]
+            }
+            LogError::Replaced { offset, next, .. } => {
+                vec![("offset", offset.0), ("next", next.0)]
+            }
+            LogError::NoSuchSegment { base, .. } => vec![("segment", base.0)],
+            LogError::EntryRefused { index, .. } => vec![("index", *index)],
+            LogError::NoSuchEntry { index, first } => vec![("index", *index), ("first", *first)],
+            LogError::EntryMissing { index, offset } => {
+                vec![("index", *index), ("offset", offset.0)]
+            }
+            LogError::Catalog(error) => error.numbers(),
+            LogError::Producer(error) => error.numbers(),
+            _ => Vec::new(),
+        }
+    }
+
     /// Whether a call failed because a file doesn't exist. After another machine has removed an open file, a file
     /// server calls its handle stale.
     pub(in crate::log) fn is_not_found(&self) -> bool {

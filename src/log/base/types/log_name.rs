@@ -169,13 +169,13 @@ mod tests {
         for name in
             ["", ".", "..", "a/b", "../a", "a\\b", "a b", "a\0", "ä", "a@1", "*", "@Default"]
         {
-            assert_eq!(LogName::new(name).expect_err(name).code(), "bad_log_name");
+            assert_eq!(LogName::new(name).expect_err(name).stable_code(), "bad_log_name");
         }
         for name in ["a~1", "a~2147483647"] {
             assert_eq!(LogName::new(name).expect(name).as_str(), name);
         }
         for name in ["a~", "a~0", "a~01", "a~+1", "a~1~1", "~1", "..~1", "@default~1"] {
-            assert_eq!(LogName::new(name).expect_err(name).code(), "bad_log_name");
+            assert_eq!(LogName::new(name).expect_err(name).stable_code(), "bad_log_name");
         }
         let long = LogName::new(&"x".repeat(1 << 20)).expect_err("too long");
         assert!(long.to_string().len() < 200, "{long}");

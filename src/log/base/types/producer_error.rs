@@ -3,6 +3,7 @@
 use thiserror::Error;
 
 use super::offset::Offset;
+use crate::error::StableCode;
 
 /// Why a batch of an idempotent producer is rejected. This attempt appended nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -42,15 +43,13 @@ pub enum ProducerError {
 }
 
 impl ProducerError {
-    /// The stable name of this kind of failure, for programs.
-    #[must_use]
-    pub const fn code(&self) -> &'static str {
+    pub(crate) const fn stable_code(&self) -> StableCode {
         match self {
-            ProducerError::Invalid(_) => "bad_producer",
-            ProducerError::SequenceReused { .. } => "sequence_reused",
-            ProducerError::Unknown { .. } => "producer_unknown",
-            ProducerError::Fenced { .. } => "producer_fenced",
-            ProducerError::OutOfOrder { .. } => "sequence_out_of_order",
+            ProducerError::Invalid(_) => StableCode::BadProducer,
+            ProducerError::SequenceReused { .. } => StableCode::SequenceReused,
+            ProducerError::Unknown { .. } => StableCode::ProducerUnknown,
+            ProducerError::Fenced { .. } => StableCode::ProducerFenced,
+            ProducerError::OutOfOrder { .. } => StableCode::SequenceOutOfOrder,
         }
     }
 

@@ -2,6 +2,8 @@
 
 use thiserror::Error;
 
+use crate::error::StableCode;
+
 /// Why a request about a transaction is rejected. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
@@ -61,28 +63,22 @@ pub enum TransactionError {
 }
 
 impl TransactionError {
-    /// The stable name of this kind of failure, for programs.
-    #[must_use]
-    pub const fn code(&self) -> &'static str {
+    pub(crate) const fn stable_code(&self) -> StableCode {
         match self {
             TransactionError::BadId
             | TransactionError::BadTimeout { .. }
-            | TransactionError::DefaultLog => "bad_transaction",
+            | TransactionError::DefaultLog => StableCode::BadTransaction,
             TransactionError::UnknownProducer | TransactionError::NoSuchId { .. } => {
-                "no_such_transaction"
+                StableCode::NoSuchTransaction
             }
-            TransactionError::Fenced => "producer_fenced",
+            TransactionError::Fenced => StableCode::ProducerFenced,
             TransactionError::NotOpen | TransactionError::NothingOpen { .. } => {
-                "transaction_not_open"
+                StableCode::TransactionNotOpen
             }
             TransactionError::TooManyIds | TransactionError::TooManyAborts { .. } => {
-                // Command error `too_many_transactions`: The server has too many transactional ids, or a log remembers
-                // too many aborted transactions. Try again later.
-                "too_many_transactions"
+                StableCode::TooManyTransactions
             }
-            // Command error `transaction_open`: The log has an open transaction. Wait for its end, or abort it with
-            // `proglog transactions abort`.
-            TransactionError::Open { .. } => "transaction_open",
+            TransactionError::Open { .. } => StableCode::TransactionOpen,
         }
     }
 }

@@ -134,7 +134,7 @@ async fn a_batch_that_waits_for_the_log_is_counted() {
     let others = async {
         assert_eq!(n_reserved(), 1500);
         let more = limits.submit(600, future::pending::<Result<(), ServiceError>>()).await;
-        assert!(matches!(more, Err(ServiceError::Busy { waiting_bytes: 1500 })), "{more:?}");
+        assert_eq!(more.expect_err("busy").number("waiting_bytes"), Some(1500));
         accept.send(()).expect("it waits");
     };
     let (taken, ()) = tokio::join!(waiting, others);

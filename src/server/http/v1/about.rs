@@ -84,16 +84,20 @@ pub(in crate::server::http) struct About {
 #[derive(Serialize, ToSchema)]
 pub(in crate::server::http) struct Refusal {
     /// The stable code of the error, as in a problem document.
-    code: &'static str,
+    code: String,
     /// The message for people, as in a problem document.
     detail: String,
     /// A hint on what to do next, as in a problem document.
-    hint: &'static str,
+    hint: String,
 }
 
 impl From<ServiceError> for Refusal {
     fn from(error: ServiceError) -> Refusal {
-        Refusal { code: error.code(), detail: error.to_string(), hint: error.hint() }
+        Refusal {
+            code: error.code.to_string(),
+            detail: error.to_string(),
+            hint: error.hint().to_owned(),
+        }
     }
 }
 

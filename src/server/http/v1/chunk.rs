@@ -36,8 +36,7 @@ pub(super) fn write_record(
     decoded: &DecodedFields,
     out: &mut Vec<u8>,
 ) -> Result<(), ServiceError> {
-    json_record::write_object(&record.borrowed(), out)
-        .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+    json_record::write_object(&record.borrowed(), out).map_err(ServiceError::internal)?;
     add_decoded(record, decoded, b"}", out);
     if has_tags {
         // The tag replaces the closing brace.
@@ -70,8 +69,7 @@ pub(super) fn write_missing(missing: &Missing, out: &mut Vec<u8>) -> Result<(), 
         reason: &missing.reason,
         lost: missing.is_lost,
     };
-    serde_json::to_writer(out, &object)
-        .map_err(|error| ServiceError::Internal { message: error.to_string() })
+    serde_json::to_writer(out, &object).map_err(ServiceError::internal)
 }
 
 #[derive(Serialize)]

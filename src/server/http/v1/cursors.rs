@@ -13,6 +13,7 @@ use super::super::problem::Problem;
 use super::super::query::{Query, number};
 use super::super::request_error::RequestError;
 use super::json_body;
+use crate::error::StableCode;
 use crate::log::{Cursor, CursorUpdate, Expected, LogName, Offset};
 use crate::server::admission::{Action, Need};
 use crate::service::audit::Event;
@@ -142,7 +143,9 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
         let updates = vec![(context.name().clone(), context.log_id, update)];
         match context.app.logs.set_cursors(&context.actor(), updates).await {
             // A consumer has moved the cursor meanwhile.
-            Err(error) if error.code() == "cursor_mismatch" && n_retries > 0 => n_retries -= 1,
+            Err(error) if error.code == StableCode::CursorMismatch && n_retries > 0 => {
+                n_retries -= 1
+            }
             set => return Ok(document(&set?.pop().map(CursorDocument::from))?),
         }
     }

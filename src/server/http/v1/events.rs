@@ -23,7 +23,7 @@ use super::list_query::{ID_BEFORE_ALL, ListQuery};
 use super::list_response::{log_abort, response};
 use super::range_reader::RangeReader;
 use super::tag::Tag;
-use crate::log::LogError;
+use crate::error::StableCode;
 use crate::server::Shutdown;
 use crate::server::connection::peer::{self, Peer};
 use crate::server::limits::response_budget::ResponseBudget;
@@ -56,14 +56,15 @@ pub(super) async fn respond(context: Context, query: ListQuery) -> Result<Respon
             *response.status_mut() = StatusCode::NO_CONTENT;
             return Ok(response);
         }
-        Err(
-            ServiceError::Starting { .. }
-            | ServiceError::Failed(
-                LogError::WaitsForCluster { .. } | LogError::NoLeader | LogError::CatchingUp,
-            )
-            | ServiceError::Busy { .. }
-            | ServiceError::Closed,
-        ) => (COMMENT, EventSource::NotYet(context, query)),
+        Err(ServiceError {
+            code:
+                StableCode::Starting
+                | StableCode::NoLeader
+                | StableCode::CatchingUp
+                | StableCode::Busy
+                | StableCode::Closed,
+            ..
+        }) => (COMMENT, EventSource::NotYet(context, query)),
         Err(error) => return Err(error.into()),
     };
 
@@ -145,14 +146,18 @@ fn follow(
         move |(mut source, peer, mut shutdown)| async move {
             let next = tokio::select! {
                 biased;
-                () = shutdown.requested() => Err(ServiceError::Closed),
+                () = shutdown.requested() => Err(ServiceError::closed()),
                 next = next_events(&mut source, peer.as_ref(), keep_alive) => next,
             };
             match next {
                 Ok(Some(events)) => Ok(Some((events, (source, peer, shutdown)))),
                 Ok(None) => Ok(None),
                 // The log closes when the server stops.
-                Err(ServiceError::Closed) if on_shutdown == OnShutdown::End => Ok(None),
+                Err(ServiceError { code: StableCode::Closed, .. })
+                    if on_shutdown == OnShutdown::End =>
+                {
+                    Ok(None)
+                }
                 Err(error) => Err(log_abort(error)),
             }
         },
@@ -184,7 +189,7 @@ async fn next_events(
             })
         }
     };
-    if let Err(ServiceError::Busy { .. }) = next {
+    if let Err(ServiceError { code: StableCode::Busy, .. }) = next {
         sleep(BUSY_BACKOFF).await;
         return Ok(Some(COMMENT));
     }

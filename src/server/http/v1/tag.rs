@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::log::LogError;
+use crate::error::StableCode;
 use crate::service::{LogHandle, Offset, Record, ServiceError};
 
 /// The tag of a record, written as 16 hex digits.
@@ -24,11 +24,12 @@ impl Tag {
     pub(super) async fn at(log: &LogHandle, offset: Offset) -> Result<Option<Tag>, ServiceError> {
         match log.read(offset).await {
             Ok(record) => Ok(Some(Tag::of(&record))),
-            Err(ServiceError::OutOfRange { lowest, .. }) if offset < lowest => Ok(None),
-            Err(ServiceError::Lost { .. } | ServiceError::Corrupt(_)) => Ok(None),
-            Err(ServiceError::Failed(LogError::Compacted { .. } | LogError::Aborted { .. })) => {
-                Ok(None)
-            }
+            Err(error) if error.removed_before().is_some() => Ok(None),
+            Err(ServiceError {
+                code:
+                    StableCode::Lost | StableCode::Corrupt | StableCode::Compacted | StableCode::Aborted,
+                ..
+            }) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -40,7 +41,7 @@ impl Tag {
         offset: Offset,
     ) -> Result<bool, ServiceError> {
         match Tag::at(log, offset).await {
-            Err(ServiceError::OutOfRange { .. }) => Ok(true),
+            Err(ServiceError { code: StableCode::OffsetOutOfRange, .. }) => Ok(true),
             found => Ok(found?.is_some_and(|tag| tag != self)),
         }
     }

@@ -23,6 +23,7 @@ use super::super::producer;
 use super::super::query::Query;
 use super::super::request_error::RequestError;
 use super::append_body::{BodyFormat, EXPIRED};
+use crate::error::StableCode;
 use crate::log::{LogEntry, LogError, count_partitions};
 use crate::records::TopicRecord;
 use crate::records::partitioner::{KeyCheck, PartitionChoice, Partitioner, Router};
@@ -227,7 +228,7 @@ async fn split(
     }
 
     if parts.is_empty() {
-        return Err(ServiceError::EmptyBatch.into());
+        return Err(ServiceError::from(LogError::EmptyBatch).into());
     }
     Ok(Placed { parts, warning })
 }
@@ -337,7 +338,7 @@ async fn submit(
 
 /// Whether a batch may be in its log despite this error.
 const fn may_have_stored(error: &ServiceError) -> bool {
-    matches!(error, ServiceError::AnswerLost | ServiceError::Io(_) | ServiceError::DiskFull(_))
+    matches!(error.code, StableCode::AnswerLost | StableCode::Io | StableCode::DiskFull)
 }
 
 impl PartitionAppended {

@@ -209,7 +209,7 @@ impl Merge {
             let Found { chunk, decoded, undecoded } = found;
             if chunk.next <= unread.start {
                 let message = format!("a scan at offset {} doesn't move on", unread.start);
-                return Err(ServiceError::Internal { message });
+                return Err(ServiceError::internal(message));
             }
 
             unread.start = chunk.next.min(unread.end);
@@ -249,7 +249,7 @@ impl Merge {
 
         let before = lines.len();
         json_record::write_of_partition(&record.borrowed(), reader.partitions[index].number, lines)
-            .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+            .map_err(ServiceError::internal)?;
         add_decoded(record, &self.buffers[index].decoded, b"}\n", lines);
         if before > 0 && lines.len() > room {
             lines.truncate(before);

@@ -114,7 +114,7 @@ pub(super) fn check_starts(partitions: &[Partition]) -> Result<(), (ServiceError
         if is_in_log {
             Ok(())
         } else {
-            Err((ServiceError::OutOfRange { offset, lowest, next }, *number))
+            Err((LogError::OutOfRange { offset, lowest, next }.into(), *number))
         }
     })
 }

@@ -3,6 +3,7 @@
 
 use std::ops::{ControlFlow, Range};
 
+use crate::error::StableCode;
 use crate::log::{Offset, RecordRef};
 use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
@@ -97,10 +98,10 @@ async fn find(
         }
         _ => search_to_end(log, timestamp, budget).await,
     };
-    found.map_err(|error| match error {
+    found.map_err(|error| match error.code {
         // Retention has removed the records during the search. This code makes the client ask again.
-        ServiceError::OutOfRange { .. } => code::LEADER_NOT_AVAILABLE.unlogged(),
-        error => error.into(),
+        StableCode::OffsetOutOfRange => code::LEADER_NOT_AVAILABLE.unlogged(),
+        _ => error.into(),
     })
 }
 

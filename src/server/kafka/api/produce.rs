@@ -7,9 +7,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::stored_batches;
-use crate::log::{
-    Appended, FrameForm, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError,
-};
+use crate::error::StableCode;
+use crate::log::{Appended, FrameForm, LogError, LogName, MAX_CREATED_BYTES, Offset};
 use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodecs};
@@ -308,11 +307,11 @@ async fn stored(submitted: Submitted) -> Result<Stored, Failure> {
             Ok(Stored { first_offset, append_time: append_time.unwrap_or(-1) })
         }
         // The batch may have been appended, so it isn't logged as rejected.
-        Err(ServiceError::AnswerLost) => Err(code::REQUEST_TIMED_OUT.into()),
+        Err(ServiceError { code: StableCode::AnswerLost, .. }) => {
+            Err(code::REQUEST_TIMED_OUT.into())
+        }
         // This code makes clients send the batch again, after the earlier batch that has failed.
-        Err(ServiceError::Failed(LogError::Producer(ProducerError::Unknown { .. })))
-            if is_pipelined =>
-        {
+        Err(error) if error.code == StableCode::ProducerUnknown && is_pipelined => {
             Err(code::OUT_OF_ORDER_SEQUENCE_NUMBER.because(
                 "the producer's previous batch has failed, \
                  and this one must not be stored ahead of it",
@@ -340,8 +339,7 @@ async fn decode(
     };
     if batch.is_compressed() {
         let decompressed = spawn_blocking(move || batch.decompress(max_bytes)).await;
-        batch = decompressed
-            .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
+        batch = decompressed.map_err(ServiceError::internal)??;
     }
 
     let mut batch = Batch { records: batch.decode()?, expected_offset: None };

@@ -97,7 +97,7 @@ fn log_of<'a>(
 ) -> Result<&'a LogEntry, Failure> {
     let topic = topic.as_ref().map_err(Failure::clone)?;
     if topic.is_default() {
-        return Err(ServiceError::Failed(TransactionError::DefaultLog.into()).into());
+        return Err(ServiceError::from(TransactionError::DefaultLog).into());
     }
     Ok(partition_entry(catalog, topic, index).ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?)
 }

@@ -6,12 +6,11 @@ use tokio::io::{AsyncReadExt, DuplexStream, duplex};
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::log::{LogError, LogSettings};
+use crate::log::LogSettings;
 use crate::server::connection::connection_slots::ConnectionSlots;
 use crate::server::kafka::broker::{Endpoint, TopicDefaults};
 use crate::server::limits::large_logs::{LOG, LargeLogs, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
-use crate::service::ServiceError;
 use crate::telemetry::Metrics;
 use crate::wire::kafka::request::FetchPartition;
 
@@ -286,16 +285,15 @@ async fn a_partition_is_looked_up_once_for_all_fetches() {
 
 #[test]
 fn storage_errors_are_transient_unless_the_log_has_failed() {
-    let disk_full = ServiceError::DiskNearlyFull { used_percent: 99, low_percent: 90 };
-    // The code depends only on the variant of `ServiceError`, so any cause will do.
-    let cause = LogError::Closed;
-    for (error, is_transient) in [
-        (disk_full, true),
-        (ServiceError::Io(cause.clone()), true),
-        (ServiceError::InUse(cause.clone()), true),
-        (ServiceError::Damaged(cause.clone()), false),
-        (LogError::Failed { cause: cause.into() }.into(), false),
+    let example = |code| crate::testing::failures::all().find(|error| error.code == code);
+    for (code, is_transient) in [
+        ("disk_nearly_full", true),
+        ("io", true),
+        ("in_use", true),
+        ("damaged", false),
+        ("failed", false),
     ] {
+        let error = example(code).expect(code);
         let failure = Failure::from(error);
         assert_eq!((failure.code, failure.is_transient), (code::KAFKA_STORAGE_ERROR, is_transient));
     }

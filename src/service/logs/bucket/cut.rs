@@ -14,11 +14,10 @@ use futures_util::{StreamExt, stream};
 
 use super::context::Context;
 use super::pressure::{self, EarlyPacks};
+use crate::error::StableCode;
 use crate::log::copies::backup::cut::Decided;
 use crate::log::copies::bucket::{BucketCopy, Key, Manifest, ManifestLog};
-use crate::log::{
-    Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, Outcomes, SegmentInfo,
-};
+use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset, Outcomes, SegmentInfo};
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
@@ -158,10 +157,7 @@ impl Cut {
     pub(super) fn leave_out(&mut self, entry: &LogEntry, error: &ServiceError) {
         self.logs.remove(&entry.id);
         self.waiting.retain(|id| *id != entry.id);
-        if let ServiceError::Failed(LogError::Catalog(
-            CatalogError::NoSuchLog { .. } | CatalogError::LogReplaced { .. },
-        )) = error
-        {
+        if matches!(error.code, StableCode::NoSuchLog | StableCode::LogReplaced) {
             self.missed.insert(entry.id);
         } else {
             self.failed.insert(entry.id, (entry.name.clone(), error.to_string()));

@@ -17,10 +17,10 @@ use super::context::Context;
 use super::evicted::lost_start_error;
 use super::losses::{Losses, check_packs};
 use super::pressure::{Ends, is_under_pressure, local_bytes, local_sizes, min_urgent_bytes, size};
+use crate::error::StableCode;
 use crate::log::copies::bucket::Manifest;
 use crate::log::{
-    CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo, UnsafeRemoval,
-    check_removal,
+    LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo, UnsafeRemoval, check_removal,
 };
 use crate::service::ServiceError;
 use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
@@ -192,15 +192,13 @@ async fn evict_log(
             tracing::debug!(log = log.0.as_str(), before = before.0, "evicted");
             Ok(LogEviction::Done)
         }
-        Err(ServiceError::Failed(LogError::Catalog(
-            CatalogError::NoSuchLog { .. }
-            | CatalogError::LogReplaced { .. }
-            | CatalogError::BadLogSettings(_),
-        ))) => Ok(LogEviction::Obsolete),
-        Err(error @ (ServiceError::Closed | ServiceError::Failed(LogError::NoLeader))) => {
-            Err(error)
-        }
-        Err(error) => Ok(LogEviction::Failed(error.to_string())),
+        Err(error) => match error.code {
+            StableCode::NoSuchLog | StableCode::LogReplaced | StableCode::BadLogSettings => {
+                Ok(LogEviction::Obsolete)
+            }
+            StableCode::Closed | StableCode::NoLeader => Err(error),
+            _ => Ok(LogEviction::Failed(error.to_string())),
+        },
     }
 }
 

@@ -143,7 +143,7 @@ impl ServedBucket {
     pub(super) async fn reach(&self, goal: Goal) -> Result<(), ServiceError> {
         let (sender, reached) = oneshot::channel();
         let requests = self.requests.get().ok_or(LogError::NoLeader)?;
-        requests.send((goal, sender)).await.map_err(|_| ServiceError::Closed)?;
-        reached.await.unwrap_or(Err(ServiceError::Closed))
+        requests.send((goal, sender)).await.map_err(|_| ServiceError::closed())?;
+        reached.await.unwrap_or_else(|_| Err(ServiceError::closed()))
     }
 }

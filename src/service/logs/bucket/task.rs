@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::served::{Goal, Request, ServedBucket};
 use super::upload::Work;
 use super::writer::Writer;
+use crate::error::StableCode;
 use crate::log::{LogError, LogId, Offset};
 use crate::service::{Logs, ServiceError};
 
@@ -55,7 +56,7 @@ impl BucketTask {
     /// Uploads what has changed since the last cycle, if this server still leads, and stops the task.
     pub(crate) async fn finish(self) {
         match timeout(LAST_CYCLE_TIME, self.served.reach(Goal::Backup)).await {
-            Ok(Ok(()) | Err(ServiceError::Failed(LogError::NoLeader))) => {}
+            Ok(Ok(()) | Err(ServiceError { code: StableCode::NoLeader, .. })) => {}
             Ok(Err(error)) => tracing::warn!(%error, "the bucket lacks the newest changes"),
             Err(_) => tracing::warn!(
                 "the bucket lacks the newest changes, since their upload has taken too long"

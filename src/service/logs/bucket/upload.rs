@@ -16,6 +16,7 @@ use super::evicted::lost_start_error;
 use super::increments::Increments;
 use super::local_frames::{self, Built, Copied, Plan, Replacing, Survey};
 use super::served::ServedBucket;
+use crate::error::StableCode;
 use crate::log::copies::bucket::{
     BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
 };
@@ -128,8 +129,8 @@ impl<'a> Upload<'a> {
         match turned {
             Ok(Work::Done) => {}
             Ok(Work::Remains) => cut.waiting.push_back(log.entry.id),
-            Err(ServiceError::Closed) => return Err(ServiceError::Closed),
-            Err(error @ ServiceError::Failed(LogError::BucketUnavailable { .. })) => {
+            Err(error) if error.code == StableCode::Closed => return Err(error),
+            Err(error) if error.code == StableCode::BucketUnavailable => {
                 cut.leave_out(&log.entry, &error);
                 cut.missed.insert(log.entry.id);
             }
@@ -153,8 +154,8 @@ impl<'a> Upload<'a> {
         local_frames::check_local(&log.entry.name, &stored.copy, &survey)?;
         match self.advance(log, stored, &survey).await {
             // Retention has removed records since the survey, and the next one finds the new start.
-            Err(ServiceError::OutOfRange { offset, lowest, .. })
-                if offset < lowest && lowest > survey.first_local =>
+            Err(error)
+                if error.removed_before().is_some_and(|lowest| lowest > survey.first_local) =>
             {
                 Ok(Work::Remains)
             }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use super::keep_from;
+use crate::error::StableCode;
 use crate::log::{LogEntry, LogError, Offset, PackOptions, PackProgress, Packed, PassControl};
 use crate::platform;
 use crate::service::logs::backend::{LogTable, ServedLog};
@@ -29,7 +30,8 @@ pub(super) fn may_pack(table: &dyn LogTable) -> bool {
 
 /// Whether appends to a log are rejected because the disk is full or nearly full.
 pub(in crate::service) fn lacks_space(table: &dyn LogTable, log: &dyn ServedLog) -> bool {
-    table.lacks_space() || matches!(log.problem(), Some(ServiceError::DiskFull(_)))
+    table.lacks_space()
+        || matches!(log.problem(), Some(ServiceError { code: StableCode::DiskFull, .. }))
 }
 
 /// How many more bytes a new pack may take on the disk of `dir`.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use crate::error::StableCode;
 use crate::log::{CatalogError, LogEntry, LogError, Offset, SegmentInfo};
 use crate::service::ServiceError;
 use crate::service::logs::backend::LogTable;
@@ -49,7 +50,8 @@ impl Listing {
         }
         segments.retain(|segment| segment.base_offset >= start || segment.next_offset > start);
 
-        let is_damaged = matches!(log.problem(), Some(ServiceError::Damaged(_)));
+        let is_damaged =
+            matches!(log.problem(), Some(ServiceError { code: StableCode::Damaged, .. }));
         if is_damaged && let Some(last) = segments.last_mut() {
             // The log may have lost its last segment.
             last.next_offset = last.next_offset.max(log.offsets().end);

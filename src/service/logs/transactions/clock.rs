@@ -12,6 +12,7 @@ use futures_util::{StreamExt, stream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
+use crate::error::StableCode;
 use crate::log::{Catalog, ProducerEpoch, TransactionChange};
 use crate::service::{Backend, BrokerWatch, Logs, ServiceError};
 use crate::text::time::now_us;
@@ -89,7 +90,7 @@ impl TransactionClock {
         let Some(term) = term else { return false };
         let catalog = match logs.catalog_as_leader(term).await {
             Ok(catalog) => catalog,
-            Err(error) => return !matches!(error, ServiceError::Closed),
+            Err(error) => return error.code != StableCode::Closed,
         };
         self.follow(&catalog, now);
         let before_us = now_us.saturating_sub(MAX_IDLE_US);

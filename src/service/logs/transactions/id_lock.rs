@@ -75,7 +75,7 @@ impl IdLock {
             new_producer_id: ProducerEpoch::random_id(),
             max_timeout_ms,
         };
-        self.change(change).await?.ok_or(ServiceError::AnswerLost)
+        self.change(change).await?.ok_or_else(ServiceError::answer_lost)
     }
 
     /// Opens the producer's transaction if need be, and lets these logs join it: all or none.
@@ -141,7 +141,7 @@ impl IdLock {
         self,
         change: TransactionChange,
     ) -> Result<Option<ProducerEpoch>, ServiceError> {
-        tokio::spawn(self.apply(change)).await.unwrap_or(Err(ServiceError::AnswerLost))
+        tokio::spawn(self.apply(change)).await.unwrap_or_else(|_| Err(ServiceError::answer_lost()))
     }
 
     async fn apply(self, change: TransactionChange) -> Result<Option<ProducerEpoch>, ServiceError> {

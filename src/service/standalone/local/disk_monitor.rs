@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::slot::Slot;
+use crate::error::StableCode;
 use crate::log::{Log, LogError};
 use crate::service::ServiceError;
 use crate::service::disk::{DiskCheck, DiskLevel};
@@ -41,7 +42,7 @@ impl DiskMonitor {
 
     /// Lets a log accept appends again after a full disk, if there is free space now.
     fn resume(&mut self, slot: &Slot) {
-        if !matches!(slot.info().refusal, Some(ServiceError::DiskFull(_))) {
+        if !matches!(slot.info().refusal, Some(ServiceError { code: StableCode::DiskFull, .. })) {
             return;
         }
         let resumed = slot.if_open(|log| {

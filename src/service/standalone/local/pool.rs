@@ -79,7 +79,7 @@ impl<L: Send + Sync + 'static> Pool<L> {
     pub(super) fn push(&self, log: &Arc<L>, job: Job) -> Result<(), ServiceError> {
         let mut state = self.0.state.lock();
         if state.is_closed {
-            return Err(ServiceError::Closed);
+            return Err(ServiceError::closed());
         }
         if let Some(queue) = state.queues.get_mut(&Arc::as_ptr(log).addr()) {
             queue.push_back(job);

@@ -234,7 +234,7 @@ impl Slot {
         if let (Some(name), Some(refusal)) = (self.label(), &refusal) {
             tracing::error!(
                 log = name,
-                code = refusal.code(),
+                code = refusal.code.name(),
                 "READ-ONLY: {refusal}; {}",
                 refusal.hint()
             );
@@ -290,9 +290,9 @@ impl Slot {
         let was_well = matches!(&*self.state.borrow(), LogState { refusal: None, end: None, .. });
         if let Some(refusal) = refusal.as_ref().filter(|_| was_well) {
             let log = self.label();
-            let code = refusal.code();
+            let code = refusal.code.name();
             tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
-            if let ServiceError::Failed(lost @ LogError::StoreLost { .. }) = refusal {
+            if let Some(lost @ LogError::StoreLost { .. }) = refusal.cause() {
                 self.owner.note_damage(lost);
             }
         }

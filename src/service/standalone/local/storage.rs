@@ -83,6 +83,6 @@ pub(in crate::service) async fn blocking<T: Send + 'static>(
 ) -> Result<T, ServiceError> {
     match task::spawn_blocking(work).await {
         Ok(done) => done.map_err(ServiceError::from),
-        Err(error) => Err(ServiceError::Internal { message: error.to_string() }),
+        Err(error) => Err(ServiceError::internal(error)),
     }
 }

@@ -8,6 +8,8 @@ use std::time::Duration;
 use tokio::task;
 
 use super::*;
+use crate::error::StableCode;
+use crate::log::LogError;
 use crate::log::{Header, LogConfig, SyncPolicy};
 use crate::service::{
     Batch, DiskUse, LocalLogSet, LocalLogSetConfig, LogHandle, NewRecord, Watermarks,
@@ -55,7 +57,10 @@ async fn an_unexpected_offset_appends_nothing() {
     let expecting = Batch { expected_offset: Some(Offset(5)), ..batch("x") };
     let error = log.append(expecting).await.expect_err("the log is empty");
     assert!(
-        matches!(error, ServiceError::OffsetMismatch { expected: Offset(5), next: Offset(0) }),
+        matches!(
+            error.cause(),
+            Some(LogError::OffsetMismatch { expected: Offset(5), next: Offset(0) })
+        ),
         "{error:?}"
     );
     assert_eq!(log.info().next, Offset(0));
@@ -70,7 +75,7 @@ async fn waiting_ends_with_the_record_or_with_the_log() {
     appended.expect("appends");
     log.wait_for(Offset(0)).await.expect("it is there already");
     let (waited, closed) = tokio::join!(log.wait_for(Offset(1)), set.close());
-    assert!(matches!(waited, Err(ServiceError::Closed)), "{waited:?}");
+    assert!(matches!(waited, Err(ServiceError { code: StableCode::Closed, .. })), "{waited:?}");
     closed.expect("closes");
 }
 
@@ -82,8 +87,11 @@ async fn a_closed_log_keeps_what_was_acknowledged_and_rejects_more() {
     log.append(batch("kept")).await.expect("appends");
     set.close().await.expect("closes");
     set.close().await.expect("closing again is nothing");
-    assert!(matches!(log.append(batch("late")).await, Err(ServiceError::Closed)));
-    assert!(matches!(log.info().refusal, Some(ServiceError::Closed)));
+    assert!(matches!(
+        log.append(batch("late")).await,
+        Err(ServiceError { code: StableCode::Closed, .. })
+    ));
+    assert!(matches!(log.info().refusal, Some(ServiceError { code: StableCode::Closed, .. })));
     drop((set, log));
     let (_set, log) = start(dir.path());
     assert_eq!(log.info().next, Offset(1));
@@ -96,7 +104,10 @@ async fn an_offset_that_is_not_there_comes_with_the_range() {
     let (_set, log) = start(dir.path());
     let error = log.read(Offset(3)).await.expect_err("empty");
     assert!(
-        matches!(error, ServiceError::OutOfRange { offset: Offset(3), next: Offset(0), .. }),
+        matches!(
+            error.cause(),
+            Some(LogError::OutOfRange { offset: Offset(3), next: Offset(0), .. })
+        ),
         "{error:?}"
     );
 }

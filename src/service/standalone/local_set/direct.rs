@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, RwLock, Semaphore};
 
 use super::slots::Slots;
+use crate::error::StableCode;
 use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
@@ -89,7 +90,7 @@ impl Direct {
         work: impl FnOnce(&Slots) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
         let permit = Arc::clone(&self.blocking).acquire_owned().await;
-        let permit = permit.map_err(|_| ServiceError::Closed)?;
+        let permit = permit.map_err(|_| ServiceError::closed())?;
         let slots = Arc::clone(&self.slots);
         blocking(move || (work(&slots), permit).0).await
     }
@@ -118,7 +119,7 @@ impl Direct {
             let next = slot.append_offset();
             if update.offset > next {
                 let lowest = slot.log_start();
-                return Err(ServiceError::OutOfRange { offset: update.offset, lowest, next });
+                return Err(LogError::OutOfRange { offset: update.offset, lowest, next }.into());
             }
             self.sync_before(name, *id, update.offset).await?;
             ends.push(next);
@@ -130,7 +131,7 @@ impl Direct {
     /// Commits a change that concerns the catalog alone.
     async fn write(&self, change: Change) -> Result<Vec<Cursor>, ServiceError> {
         if self.blocking.is_closed() {
-            return Err(ServiceError::Closed);
+            return Err(ServiceError::closed());
         }
         Ok(self.slots.directory.served.commit(change).await?)
     }
@@ -268,7 +269,7 @@ impl Backend for Direct {
             }
             match self.storage.for_client(move || slot.changing(Log::sync)).await {
                 // A damaged log has been read-only since it was opened, so this server has nothing to sync.
-                Ok(_) | Err(ServiceError::Damaged(_)) => Ok(()),
+                Ok(_) | Err(ServiceError { code: StableCode::Damaged, .. }) => Ok(()),
                 Err(error) => Err(error),
             }
         })

@@ -7,6 +7,8 @@ use super::*;
 use crate::cli::commands::append::batch::BatchLimits;
 use crate::cli::commands::append::sink::{Part, Sink, Stored};
 use crate::cli::commands::append::tally::Tally;
+use crate::cli::reporting::exit::Exit;
+use crate::error::StableCode;
 use crate::log::{Appended, Durability, LogError, Offset};
 use crate::records::NewRecord;
 
@@ -40,10 +42,10 @@ impl Memory {
             return Err(Failure::from(&LogError::RecordTooLarge { bytes, max: 9 }));
         }
         if records.iter().any(|record| record.value == "unsynced") {
-            return Err(Failure::new(Exit::Failed, "io", "can't sync"));
+            return Err(Failure::new(StableCode::Io, "can't sync"));
         }
         if records.iter().any(|record| record.value == "lost") {
-            return Err(Failure::new(Exit::Failed, "outcome_unknown", "the connection broke"));
+            return Err(Failure::new(StableCode::OutcomeUnknown, "the connection broke"));
         }
         let first_offset = Offset(*self.next.borrow());
         self.asked.borrow_mut().push(expected_offset);
@@ -131,7 +133,7 @@ fn batches_follow_on_an_expected_offset() {
     assert_eq!(follows.asked, [Some(Offset(0)), Some(Offset(1))]);
     let other = run(InputFormat::Line, (1, 100), Some(3), stdin(&lines, Event::End));
     assert_eq!(
-        (failure(&other).exit, &*failure(&other).code),
+        (failure(&other).exit, failure(&other).code.name()),
         (Exit::Precondition, "offset_mismatch")
     );
     assert!(other.batches.is_empty());
@@ -143,7 +145,7 @@ fn records_before_a_bad_line_are_appended_and_nothing_of_it() {
     let run = run(InputFormat::Base64, (100, 100), None, stdin(&lines, Event::End));
     assert_eq!(run.batches, [["a", "b"]]);
     let failure = failure(&run);
-    assert_eq!((failure.exit, &*failure.code), (Exit::Failed, "bad_input"));
+    assert_eq!((failure.exit, failure.code.name()), (Exit::Failed, "bad_input"));
     assert!(failure.message.starts_with("standard input, line 3: not base64"), "{failure}");
     assert!(
         failure.message.ends_with("; 2 records were appended before, the last at offset 1"),
@@ -169,7 +171,7 @@ fn an_unknown_outcome_says_how_to_resume() {
     let lines = ["a\nb\nc\nlost\n"];
     let run = run(InputFormat::Line, (2, 100), None, stdin(&lines, Event::End));
     let failure = failure(&run);
-    assert_eq!((failure.exit, &*failure.code), (Exit::Failed, "outcome_unknown"));
+    assert_eq!((failure.exit, failure.code.name()), (Exit::Failed, "outcome_unknown"));
     let hint = failure.hint.as_deref().expect("a hint to resume");
     let resume_hint = "only the input from line 3 of standard input on, with `--expect-offset 2`";
     assert!(hint.contains(resume_hint), "{hint}");

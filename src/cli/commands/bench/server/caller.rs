@@ -7,9 +7,9 @@ use tonic::Status;
 use super::http::Poster;
 use super::target::Service;
 use crate::cli::commands::bench::workload::Workload;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::{ClientConfig, LogCalls, connect_directly};
+use crate::error::StableCode;
 use crate::wire::v1;
 
 /// The number of clients on one gRPC connection. A server may allow as few as 100 calls at a time.
@@ -50,7 +50,7 @@ impl Callers {
                 let n_records = log.next_offset.saturating_sub(log.lowest_offset);
                 if n_records == 0 {
                     let message = "the server's log is empty: there is nothing to read";
-                    let failure = Failure::new(Exit::NotInLog, "offset_out_of_range", message);
+                    let failure = Failure::new(StableCode::OffsetOutOfRange, message);
                     return Err(failure.hint("run `proglog bench append --server` first").into());
                 }
                 Callers::Consume { connections, lowest, n_records }
@@ -117,6 +117,5 @@ pub(super) async fn connect(server: &str) -> Result<LogCalls, Failure> {
 
 fn failed(status: &Status) -> Failure {
     let message = format!("the server responded with {:?}: {}", status.code(), status.message());
-    // Command error `refused`: The server has rejected a request of `bench`.
-    Failure::new(Exit::Failed, "refused", message)
+    Failure::new(StableCode::Refused, message)
 }

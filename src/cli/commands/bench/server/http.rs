@@ -10,9 +10,9 @@ use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 
 use crate::cli::reporting::client_failure::for_lack_of_tls;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::{ClientConfig, authority, expects_tls};
+use crate::error::StableCode;
 use crate::net;
 
 /// A client that posts the same record again and again.
@@ -34,7 +34,7 @@ impl Poster {
             Ok(requests) => return Ok(Poster { requests, address: address.to_owned(), value }),
             Err(failed) => format!("can't reach {}", failed.describe(host, port)),
         };
-        let failure = Failure::new(Exit::Failed, "unavailable", message);
+        let failure = Failure::new(StableCode::Unavailable, message);
         if expects_tls(&server).await {
             return Err(for_lack_of_tls(failure, &server));
         }
@@ -44,7 +44,7 @@ impl Poster {
     /// Appends the record, and reads the whole response.
     pub(super) async fn post(&mut self) -> anyhow::Result<usize> {
         let broken = |error: hyper::Error| {
-            Failure::new(Exit::Failed, "unavailable", format!("the connection broke: {error}"))
+            Failure::new(StableCode::Unavailable, format!("the connection broke: {error}"))
         };
         let request = Request::builder()
             .method(Method::POST)
@@ -62,7 +62,7 @@ impl Poster {
         }
         let text = String::from_utf8_lossy(&body);
         let message = format!("the server responded with {status}: {}", text.trim_end());
-        Err(Failure::new(Exit::Failed, "refused", message).into())
+        Err(Failure::new(StableCode::Refused, message).into())
     }
 }
 

@@ -11,8 +11,8 @@ use super::caller;
 use super::http::Poster;
 use super::target::Service;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 /// How long the other servers may take once the first has responded.
 const MAX_DELAY: Duration = Duration::from_secs(1);
@@ -36,7 +36,7 @@ pub(super) async fn reachable(
     }
     if servers.is_empty() {
         let message = format!("none of {} can be reached", service.addresses());
-        return Err(Failure::new(Exit::Failed, "unavailable", message));
+        return Err(Failure::new(StableCode::Unavailable, message));
     }
     Ok(servers)
 }

@@ -12,11 +12,11 @@ use super::schema_file;
 use super::topic::{TopicSchemas, TopicSource};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::Token;
 use crate::client::schema_registry::SchemaRegistry;
 use crate::decoding::{DEFAULT_TOPIC, Style, Subjects};
+use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::log::LogName;
 
@@ -149,10 +149,9 @@ impl DecodeArgs {
 
     fn registry(&self, url: &str, server: &ServerArgs) -> Result<SchemaRegistry, Failure> {
         let login = match (&self.schema_registry_user, &self.schema_registry_password_file) {
-            // Command error `password`: A password is missing or invalid, or its file can't be used.
             (Some(user), Some(path)) => Some(
                 Token::password_file(user, path)
-                    .map_err(|error| Failure::new(Exit::Usage, "password", error.to_string()))?,
+                    .map_err(|error| Failure::new(StableCode::Password, error.to_string()))?,
             ),
             _ => None,
         };

@@ -9,7 +9,6 @@ use tokio::runtime::Runtime;
 
 use super::misses::Misses;
 use super::outside_runtime::outside_runtime;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::schema_registry::{RegistryError, SchemaRegistry};
@@ -17,6 +16,7 @@ use crate::decoding::{
     Definition, Framed, MAX_REFERENCES, Part, Relation, SchemaId, SchemaIndex, Side, Style,
     Subjects,
 };
+use crate::error::StableCode;
 
 const MISSES_PERIOD: Duration = Duration::from_secs(60);
 const NOT_ASKED: &str =
@@ -141,26 +141,28 @@ impl RegistrySchemas {
     fn failure(&self, error: &RegistryError) -> Failure {
         let (code, hint) = match error {
             RegistryError::Unreachable { is_transient: true, .. } => (
-                "unavailable",
+                StableCode::Unavailable,
                 "--retry-for 5m waits longer; without --schema-registry, the schemas come from the topic _schemas",
             ),
             RegistryError::Unreachable { .. } => (
-                "unavailable",
+                StableCode::Unavailable,
                 "without --schema-registry, the schemas come from the topic _schemas",
             ),
-            RegistryError::Unavailable { .. } => ("unavailable", "--retry-for 5m waits longer"),
+            RegistryError::Unavailable { .. } => {
+                (StableCode::Unavailable, "--retry-for 5m waits longer")
+            }
             RegistryError::Denied(_) => {
-                ("permission_denied", "check --schema-registry-user and its password")
+                (StableCode::PermissionDenied, "check --schema-registry-user and its password")
             }
             RegistryError::UnknownContext(_) => {
-                ("permission_denied", "allow the user to list the versions of a schema")
+                (StableCode::PermissionDenied, "allow the user to list the versions of a schema")
             }
             RegistryError::Unexpected { .. } => {
-                ("protocol", "check the URL, and the registry's log")
+                (StableCode::Protocol, "check the URL, and the registry's log")
             }
         };
         let message = format!("the schema registry at {} {error}", self.client.authority());
-        Failure::new(Exit::Failed, code, message).hint(hint)
+        Failure::new(code, message).hint(hint)
     }
 }
 

@@ -11,6 +11,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{ScanRequest, Target};
 use crate::decoding::{Framed, Part, SchemaId, SchemaIndex, Style, Subjects};
+use crate::error::StableCode;
 use crate::log::{LogEntry, LogId, LogName, Offset};
 
 /// How often the topic is read again for an id that it has lacked. In a running backup, schemas can arrive after their
@@ -85,14 +86,14 @@ impl TopicSource {
         let name = &self.name;
         let Err(mut failure) = read else { return Ok(format!("isn't in the topic {name}")) };
         let others = "--schemas-topic and --schema-registry name other sources";
-        match &*failure.code {
-            "no_such_log" if !self.is_required => {
+        match failure.code {
+            StableCode::NoSuchLog if !self.is_required => {
                 return Ok(format!("is unknown, since there is no topic {name}; {others}"));
             }
-            "permission_denied" if self.may_be_denied => {
+            StableCode::PermissionDenied if self.may_be_denied => {
                 return Ok(format!("is unknown, since you may not consume {name}"));
             }
-            "permission_denied" => failure = failure.hint(others),
+            StableCode::PermissionDenied => failure = failure.hint(others),
             _ => {}
         }
         failure.message = format!("can't read the schemas in {name}: {}", failure.message);

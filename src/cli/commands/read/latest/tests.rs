@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Parser;
 
 use super::*;
+use crate::cli::reporting::exit::Exit;
 use crate::log::{
     Append, Header, Log, LogConfig, LogSet, LogSettings, NewRecord, PackOptions, PackStatus,
 };
@@ -74,7 +75,7 @@ fn a_read_fails_if_the_marker_of_a_value_that_it_has_read_is_purged() {
         append_segment(log, "ab");
         append_segment(log, "Ac");
         let failure = read(&|| compact(log, Some(Duration::ZERO))).unwrap_err();
-        assert_eq!((failure.exit, &*failure.code), (Exit::NotInLog, "compacted"));
+        assert_eq!((failure.exit, failure.code.name()), (Exit::NotInLog, "compacted"));
         assert_eq!(read(&|| ()).unwrap(), "bc");
     });
 }

@@ -7,8 +7,8 @@ use ratatui::buffer::Buffer;
 use super::*;
 use crate::cli::commands::top::sample::Health;
 use crate::cli::commands::top::view::testing::{of_directory, of_server, view_of};
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 
 const NO_COLOR: Palette = Palette { has_colors: false };
 
@@ -70,7 +70,7 @@ fn why_appends_are_rejected_stands_at_the_top() {
 #[test]
 fn a_server_that_is_gone_is_shown_with_what_was_seen_last() {
     let mut view = view_of(of_server());
-    view.take(Err(Failure::new(Exit::Failed, "unavailable", "can't reach it")));
+    view.take(Err(Failure::new(StableCode::Unavailable, "can't reach it")));
     let text = text(&view);
     assert!(text.contains("UNKNOWN  can't reach it"), "{text}");
     assert!(text.contains("next 1235067"), "{text}");

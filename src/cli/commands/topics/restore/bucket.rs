@@ -18,6 +18,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::system::blocking_client::runtime;
 use crate::cli::system::download_folder::DownloadFolder;
+use crate::error::StableCode;
 use crate::log::fs::OsFileSystem;
 use crate::log::{LogId, LogName};
 use crate::text::time::display_time;
@@ -99,7 +100,7 @@ impl State {
             None,
         ));
         let restore = prepared.map_err(|error| match Failure::from(error) {
-            failure if failure.code == "bucket_rejected" => {
+            failure if failure.code == StableCode::BucketRejected => {
                 ask_for_time(failure, &bucket, &runtime)
             }
             failure => failure,
@@ -110,7 +111,7 @@ impl State {
             |topic: &&LogName| state.restore.logs.iter().all(|log| log.name != **topic);
         if let Some(topic) = topics.iter().find(is_missing) {
             let message = format!("the state of {} has no topic {topic}", state.time());
-            let failure = Failure::new(Exit::Precondition, "no_such_topic", message);
+            let failure = Failure::new(StableCode::NoSuchTopic, message);
             return Err(state.ask_for_other(failure));
         }
         Ok(state)
@@ -160,7 +161,7 @@ impl State {
         }
         let hint =
             "choose another state with --at, or add --accept-loss to restore what this one has";
-        Err(Failure::new(Exit::Damaged, "bucket_damaged", message).hint(hint))
+        Err(Failure::new(StableCode::BucketDamaged, message).hint(hint))
     }
 
     /// Fails if a later state has more records of a topic that was `deleted`. A second run couldn't add them, since
@@ -185,9 +186,7 @@ impl State {
             if !accepts_loss {
                 let hint =
                     format!("give --at {later}, or add --accept-loss to go without those records");
-                // Command error `state_too_early`: The bucket has later records of the topic than the state that `--at`
-                // has chosen. Give the time that the hint names, or add `--accept-loss`.
-                let failure = Failure::new(Exit::Precondition, "state_too_early", message);
+                let failure = Failure::new(StableCode::StateTooEarly, message);
                 return Err(failure.hint(hint).field("later_time", later));
             }
             tracing::warn!("{message}");
@@ -216,13 +215,8 @@ impl State {
         }
         let topics =
             named("topic", &Vec::from_iter(intact.iter().map(LogName::as_str))).unwrap_or_default();
-        // Command error `state_too_late`: The state that `--at` has chosen is from after the mistake. Give an earlier
-        // time.
-        let failure = self.ask_for_earlier(Failure::new(
-            Exit::Precondition,
-            "state_too_late",
-            describe(&topics),
-        ));
+        let failure =
+            self.ask_for_earlier(Failure::new(StableCode::StateTooLate, describe(&topics)));
         let hint =
             format!("{SETTING_FIRST}. Otherwise {}", failure.hint.as_deref().unwrap_or_default());
         Err(failure.hint(hint))

@@ -8,10 +8,10 @@ use crate::backup::{BackupError, Source};
 use crate::cli::commands::restore::source::{self, Choice, Deleted};
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
+use crate::error::StableCode;
 use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::fs::DirLock;
@@ -79,7 +79,7 @@ impl LockedDir {
         let failure = source::check_keys(&self.target, log).err().unwrap_or_else(|| {
             let lost = offset_range(&(first_lost..bounds.offsets.start));
             let message = format!("the backup of {} lacks {lost}, which were lost", log.name);
-            Failure::new(Exit::Damaged, "backup_lacks_records", message)
+            Failure::new(StableCode::BackupLacksRecords, message)
                 .hint("use another backup, or add --accept-loss to restore the other records")
         });
         if !self.accepts_loss {

@@ -8,8 +8,9 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::suggestions::fill_name;
+use crate::error::StableCode;
 use crate::log::{CatalogError, LogError};
-use crate::service::{ServiceError, UPGRADE_NEEDED};
+use crate::service::ServiceError;
 
 const STAYS_HIDDEN: &str = "unfinished topics stay hidden until you repeat this command, or run `proglog topics restore --cancel NAME`";
 const MEND_FIRST: &str = "mend that first, or restore the topic under another name with --as NAME";
@@ -50,7 +51,7 @@ impl RestoreArgs {
 impl From<RestoreError> for Failure {
     fn from(error: RestoreError) -> Failure {
         let message = error.to_string();
-        let unmet = |code: &'static str| Failure::new(Exit::Precondition, code, &*message);
+        let unmet = |code| Failure::new(code, &*message).exit(Exit::Precondition);
         let raise = |flag: &str| {
             format!(
                 "raise it with {flag}, which takes `unlimited`; --accept-loss never gives up live records"
@@ -72,37 +73,37 @@ impl From<RestoreError> for Failure {
                     .hint(format!("`proglog logs create {missing}` fills the hole"))
             }
             RestoreError::LiveProblem { .. } => {
-                Failure::new(Exit::Failed, "failed", message).hint(MEND_FIRST)
+                Failure::new(StableCode::Failed, message).hint(MEND_FIRST)
             }
-            RestoreError::LostStart { .. } => Failure::new(Exit::Damaged, "damaged", message).hint(ACCEPT_LOST_START),
+            RestoreError::LostStart { .. } => Failure::new(StableCode::Damaged, message).hint(ACCEPT_LOST_START),
             RestoreError::NotReadable { .. } => {
-                Failure::new(Exit::Failed, "permission_denied", message)
+                Failure::new(StableCode::PermissionDenied, message)
                     .hint("ask for the permission `consume` on the topic")
             }
             RestoreError::ChangedHistory { .. } => {
-                Failure::new(Exit::NotInLog, "log_replaced", message)
+                Failure::new(StableCode::LogReplaced, message)
             }
             RestoreError::ShorterThanBackup { .. } | RestoreError::OtherRecord { .. } => {
-                unmet("backup_mismatch").hint(OTHER_HISTORY)
+                unmet(StableCode::BackupMismatch).hint(OTHER_HISTORY)
             }
-            RestoreError::OnlyCompacted { .. } => unmet("backup_mismatch").hint(NO_COMPACTION),
-            RestoreError::OtherSchema { .. } => unmet("backup_mismatch").hint(REGISTER_AGAIN),
-            RestoreError::RemovedMarkers { .. } => unmet("deleted_keys").hint(ACCEPT_KEYS),
-            RestoreError::MissedMarkers { .. } => unmet("deleted_keys"),
-            RestoreError::MisplacedKey { fits, .. } => unmet("deleted_keys").hint(format!(
+            RestoreError::OnlyCompacted { .. } => unmet(StableCode::BackupMismatch).hint(NO_COMPACTION),
+            RestoreError::OtherSchema { .. } => unmet(StableCode::BackupMismatch).hint(REGISTER_AGAIN),
+            RestoreError::RemovedMarkers { .. } => unmet(StableCode::DeletedKeys).hint(ACCEPT_KEYS),
+            RestoreError::MissedMarkers { .. } => unmet(StableCode::DeletedKeys),
+            RestoreError::MisplacedKey { fits, .. } => unmet(StableCode::DeletedKeys).hint(format!(
                 "add --partitioner {} to move the newer records to the partitions of their keys, or --keep-partitions \
                  if the producers name their partitions",
                 fits.name()
             )),
             RestoreError::RunningProducers { clients, .. } | RestoreError::UnseenProducers { clients, .. } => {
-                unmet("deleted_keys").hint(STOP_PRODUCERS).field("clients", clients)
+                unmet(StableCode::DeletedKeys).hint(STOP_PRODUCERS).field("clients", clients)
             }
-            RestoreError::OlderNode => unmet(UPGRADE_NEEDED),
-            RestoreError::KeyRequired { .. } => unmet("key_required").hint("add --no-compact"),
+            RestoreError::OlderNode => unmet(StableCode::UpgradeNeeded),
+            RestoreError::KeyRequired { .. } => unmet(StableCode::KeyRequired).hint("add --no-compact"),
             RestoreError::BeyondSize { .. } => {
-                unmet("beyond_retention").hint(raise("--retain-bytes"))
+                unmet(StableCode::BeyondRetention).hint(raise("--retain-bytes"))
             }
-            RestoreError::BeyondAge { .. } => unmet("beyond_retention").hint(raise("--retain-age")),
+            RestoreError::BeyondAge { .. } => unmet(StableCode::BeyondRetention).hint(raise("--retain-age")),
             RestoreError::CompactedCover { cause } => Failure::from(*cause).hint(KEEP_COMPACTION),
             RestoreError::Unfinished { cause } => explain_unfinished(Failure::from(*cause)),
             RestoreError::Unpublished { cause } => explain_unfinished(Failure::from(*cause))
@@ -143,9 +144,9 @@ fn explain_rule(error: LogError) -> Failure {
 
 /// Tells the user what a failed replacement has left on the server.
 fn explain_given_up(failure: Failure, is_cancelled: bool) -> Failure {
-    let failure = match &*failure.code {
-        "topic_exists" => failure.hint("somebody has cancelled the restore, or finished another one"),
-        "transaction_open" => failure.hint(
+    let failure = match failure.code {
+        StableCode::TopicExists => failure.hint("somebody has cancelled the restore, or finished another one"),
+        StableCode::TransactionOpen => failure.hint(
             "stop the producers whose transactions `proglog transactions list` shows, or abort those",
         ),
         _ => failure,
@@ -168,10 +169,12 @@ fn add_hint(failure: Failure, clause: &str) -> Failure {
 /// Replaces hints that would be taken to be about the server.
 pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
     let dir = quoted(from.as_os_str());
-    let hint = match &*failure.code {
-        "no_such_log" => "--from names the DEST of a `backup`".to_owned(),
-        "no_such_topic" => format!("`proglog -d {dir} topics list` shows the topics of the backup"),
-        "topic_has_hole" => {
+    let hint = match failure.code {
+        StableCode::NoSuchLog => "--from names the DEST of a `backup`".to_owned(),
+        StableCode::NoSuchTopic => {
+            format!("`proglog -d {dir} topics list` shows the topics of the backup")
+        }
+        StableCode::TopicHasHole => {
             // The message names the topic, and ends with the number of the partition.
             let topic = failure.message.split('`').nth(1).unwrap_or("NAME");
             let log = match failure.message.rsplit(' ').next().unwrap_or("N") {
@@ -180,13 +183,13 @@ pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
             };
             format!("`proglog -d {dir} logs create {log}` adds the missing partition, empty")
         }
-        "in_use" => {
+        StableCode::InUse => {
             "stop the backup or the server that uses it, or wait for the other restore".to_owned()
         }
-        "cluster_member" => format!(
+        StableCode::ClusterMember => format!(
             "`proglog -d {dir} backup DEST --log NAME` copies a topic out of a node's directory"
         ),
-        "incomplete_copy" => return failure.about(from),
+        StableCode::IncompleteCopy => return failure.about(from),
         _ if failure.exit == Exit::Damaged => {
             format!("`proglog -d {dir} verify --all` lists the damage")
         }
@@ -197,13 +200,14 @@ pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
 
 /// Adds what becomes of the topics if a run ends after it has begun.
 fn explain_unfinished(failure: Failure) -> Failure {
-    let is_superseded = ["log_replaced", "no_such_topic", "topic_exists"].contains(&&*failure.code);
+    let is_superseded = [StableCode::LogReplaced, StableCode::NoSuchTopic, StableCode::TopicExists]
+        .contains(&failure.code);
     if is_superseded { failure } else { add_hint(failure, STAYS_HIDDEN) }
 }
 
 /// Names a way that loses nothing, if a topic's name is taken.
 fn explain_existing(failure: Failure, args: &RestoreArgs) -> Failure {
-    if failure.code != "topic_exists" || args.new_name.is_some() {
+    if failure.code != StableCode::TopicExists || args.new_name.is_some() {
         return failure;
     }
     if args.replace {
@@ -224,15 +228,15 @@ fn explain_existing(failure: Failure, args: &RestoreArgs) -> Failure {
 }
 
 fn explain_server(failure: Failure) -> Failure {
-    let hint = match &*failure.code {
-        "topic_exists" => "choose a name that is free",
-        "group_active" => {
+    let hint = match failure.code {
+        StableCode::TopicExists => "choose a name that is free",
+        StableCode::GroupActive => {
             "stop the group's consumers, which could skip records; or add --replace, which sets them back"
         }
-        "log_replaced" => "another `topics restore` of this topic has begun meanwhile",
-        "no_such_topic" => "somebody has cancelled the restore",
-        "record_too_large" => "start the server with a greater --max-record-bytes",
-        "message_too_long" | "batch_too_large" => {
+        StableCode::LogReplaced => "another `topics restore` of this topic has begun meanwhile",
+        StableCode::NoSuchTopic => "somebody has cancelled the restore",
+        StableCode::RecordTooLarge => "start the server with a greater --max-record-bytes",
+        StableCode::MessageTooLong | StableCode::BatchTooLarge => {
             "restore fewer topics at a time, or start the server with a greater --max-record-bytes"
         }
         _ => return failure,

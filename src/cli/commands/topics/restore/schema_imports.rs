@@ -7,8 +7,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
 use crate::backup::restore::MissingSchema;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 use crate::text::words::counted;
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
@@ -43,7 +43,7 @@ pub(super) fn print(missing: &[MissingSchema], out: &mut impl Write) -> io::Resu
 
 /// The end of a run that has changed nothing, although schemas are missing.
 pub(super) fn failure(missing: &[MissingSchema]) -> Failure {
-    Failure::new(Exit::Precondition, "backup_mismatch", summary(missing)).hint(
+    Failure::new(StableCode::BackupMismatch, summary(missing)).hint(
         "a restore doesn't undo that: run the printed commands, or add --accept-loss if the deletion was intended",
     )
 }

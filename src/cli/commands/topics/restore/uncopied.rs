@@ -2,8 +2,8 @@
 
 use super::RestoreArgs;
 use crate::backup::restore::Uncopied;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
 use crate::text::words::{counted, named};
 
 /// Warns if a live topic has records that none of the named directories has. With the flags of the last dry run before
@@ -18,9 +18,7 @@ pub(super) fn check(uncopied: &Uncopied, args: &RestoreArgs) -> Result<(), Failu
         tracing::warn!("{message}; --replace keeps them");
         return Ok(());
     }
-    // Command error `uncopied_records`: The live topic has records that no copy has, so deleting it would lose them.
-    // Restore with `--replace`, or back it up again.
-    Err(Failure::new(Exit::Precondition, "uncopied_records", message).hint(
+    Err(Failure::new(StableCode::UncopiedRecords, message).hint(
         "restore with --replace, which keeps them and needs no deletion; or stop all producers, and back the topic up again",
     ))
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
+use crate::error::StableCode;
 use crate::log::{BatchCodec, LogId, Offset, StoredFeature};
 use crate::server::kafka::call::Call;
 use crate::server::kafka::compressions::Compressions;
@@ -142,13 +143,13 @@ impl Attempt {
         while let Some(first) = self.next_read() {
             let (caller, _is_waiting) = oneshot::channel();
             let ended = spawn_blocking(move || (self.read_local(first, &caller), self)).await;
-            let (failed, attempt) =
-                ended.map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+            let (failed, attempt) = ended.map_err(ServiceError::internal)?;
             self = attempt;
             if let Some(planned) = failed {
                 match planned.read.read_elsewhere().await {
                     Ok(fetched) => self.add_records(planned, fetched),
-                    Err(ServiceError::OutOfRange { .. }) if self.is_overtaken(&planned.read) => {}
+                    Err(ServiceError { code: StableCode::OffsetOutOfRange, .. })
+                        if self.is_overtaken(&planned.read) => {}
                     Err(error) => self.add_result(Err(error.into())),
                 }
             }

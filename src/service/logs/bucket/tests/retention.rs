@@ -4,7 +4,7 @@ use super::memory_disk::End;
 use super::producers::{fill_disk, name, until};
 use super::scene::{FAIL, HOUR, HOUR_US, Scene, evicting, numbers};
 use crate::log::{LogSettings, Offset};
-use crate::service::{BucketSettings, ServiceError};
+use crate::service::BucketSettings;
 use crate::text::time::now_us;
 
 /// Sets limits for the log `a`, and returns its log start offset once they have removed records.
@@ -89,7 +89,7 @@ async fn a_truncation_raises_the_start_durably_and_needs_no_bucket() {
     scene.memory.set_faults(|_, _| None);
     let scene = Scene::of(scene.after(End::PowerCut, 0), &scene.memory, evicting());
     let error = scene.log("a").await.read(Offset(1)).await.unwrap_err();
-    assert!(matches!(error, ServiceError::OutOfRange { lowest: Offset(2), .. }), "{error}");
+    assert_eq!(error.removed_before(), Some(Offset(2)), "{error}");
     scene.back_up().await;
     assert_eq!(scene.restore().await.read("a").await, scene.read("a").await);
     assert_eq!(scene.truncate("a", 7).await, 7);

@@ -8,10 +8,8 @@ use tokio::time::Instant;
 
 use super::memory_disk::End;
 use super::producers::{LIMITS, Server, TIMEOUT, batch, name, until};
-use crate::log::{
-    CursorUpdate, LogError, LogSettings, Offset, ProducerError, ResetOptions, ResetTo,
-    TransactionError,
-};
+use crate::error::StableCode;
+use crate::log::{CursorUpdate, LogSettings, Offset, ResetOptions, ResetTo, TransactionError};
 use crate::service::logs::transactions::TransactionClock;
 use crate::service::{LocalLogSetConfig, ScanLimits, ServiceError};
 use crate::telemetry::{ExpositionFormat, Metrics};
@@ -111,10 +109,7 @@ async fn a_batch_is_a_duplicate_only_within_its_transaction() {
     client.abort().await.unwrap();
     client.join(&["a"]).await.unwrap();
     let error = retry().await.unwrap_err();
-    let is_out_of_order = matches!(
-        error,
-        ServiceError::Failed(LogError::Producer(ProducerError::SequenceReused { .. }))
-    );
+    let is_out_of_order = matches!(error, ServiceError { code: StableCode::SequenceReused, .. });
     assert!(is_out_of_order, "{error}");
 }
 
