@@ -16,10 +16,7 @@ pub(crate) mod size;
 
 use std::time::Duration;
 
-use crate::log::{
-    LogName, LogSettings, Offset, SegmentInfo, UnsafeRemoval, check_removal, held_before,
-    max_segment_age,
-};
+use crate::log::{LogSettings, Offset, UnsafeRemoval, check_removal, max_segment_age};
 
 /// How much of a log is kept. Without a limit, records are kept forever.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -114,23 +111,6 @@ impl Retention {
         let is_old = self.max_age.is_some_and(|limit| age >= Some(limit));
         check_removal(is_full || is_old, "they are within the log's limits of age and size")
     }
-}
-
-/// Lowers the offset `before` which segments are removed, for a holding cursor. Warns if it loses records even so.
-pub(crate) fn kept_for_hold(
-    log: &LogName,
-    segments: &[SegmentInfo],
-    before: Offset,
-    hold: Option<Offset>,
-    hold_bytes: u64,
-) -> Offset {
-    let held = held_before(segments, before, hold, hold_bytes);
-    let mut removed = segments.iter().take_while(|segment| segment.next_offset <= held);
-    if let Some(hold) = hold.filter(|hold| removed.any(|segment| segment.next_offset > *hold)) {
-        let log = log.as_str();
-        tracing::warn!(log, %hold, "a holding cursor is more than --hold-bytes behind: records are removed unread");
-    }
-    held
 }
 
 /// Counts the oldest segments up to the last one whose newest record is from before `oldest_us`. Times never decrease

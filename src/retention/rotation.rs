@@ -7,13 +7,14 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::Retention;
 use super::enforcer::{KeepFrom, RetainedLog, RetentionEnforcer, timestamps_of_open};
 use super::legacy::{Legacy, follow_limit};
 use super::size::SizeRule;
-use super::{Retention, kept_for_hold};
 use crate::log::{
     Catalog, CatalogReader, Log, LogEntry, LogError, LogName, MAX_ACTIVE_BYTES, Offset,
-    PackOptions, SegmentInfo, Waiting, counted_for_hold, max_segment_bytes,
+    PackOptions, RemovalFacts, RemovalKind, SegmentInfo, Waiting, counted_for_hold,
+    max_segment_bytes,
 };
 
 /// The time after which a failed compression is tried again, unless there is a new segment or a full disk.
@@ -326,10 +327,20 @@ impl RetainedLog for Files<'_> {
 
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
         let Files { log, name, reader, config } = self;
-        let hold = reader.load()?.get(name)?.hold();
+        let catalog = reader.load()?;
         let segments =
             counted_for_hold(log.segments(), config.hold_bytes, || Ok(log.segment_sizes()))?;
-        log.truncate_before(kept_for_hold(name, &segments, offset, hold, config.hold_bytes))
+        let facts = RemovalFacts {
+            entry: catalog.get(name)?,
+            segments: &segments,
+            first_local: log.first_local(),
+            stable_offset: log.stable_offset(),
+            append_offset: log.append_offset(),
+            hold_bytes: config.hold_bytes,
+        };
+        let plan = facts.plan(RemovalKind::Retention, offset)?;
+        plan.warn_if_unread();
+        log.truncate_before(plan.before)
     }
 }
 

@@ -11,8 +11,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
 use crate::log::node::replica::Ballast;
 use crate::log::{
-    Change, Eviction, Log, LogConfig, LogEntry, LogError, LogName, Offset, SegmentInfo,
-    counted_for_hold, held_before,
+    Eviction, Log, LogConfig, LogEntry, LogError, LogName, Offset, RemovalFacts, RemovalKind,
+    RemovalObstacle, RemovalPlan, SegmentInfo, SegmentSize, counted_for_hold,
 };
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::remedy::warn_of_lost_start;
@@ -136,12 +136,12 @@ impl Target {
                 if !request.is_dry_run {
                     return request.execute(dir, log, context);
                 }
-                let segments = dir.reader(log)?.segments();
-                let before = request.unheld(dir, &log.name, &segments, context)?;
-                let removal = Removal::predict(&segments, before);
+                let reader = dir.reader(log)?;
                 let entry = dir.entry(&log.name)?;
-                let eviction = evicted_after(&entry, &segments, before);
-                Ok(removal.with_evicted(&entry, eviction, &segments))
+                let segments = reader.segments();
+                let plan =
+                    request.plan(&entry, &segments, || Ok(reader.segment_sizes()), context)?;
+                Ok(Removal::of(&entry, &segments, plan.eviction, plan.first_local))
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
@@ -171,45 +171,42 @@ impl Truncation {
         Ok(())
     }
 
-    /// Lowers `before` as far as cursors and open transactions hold records.
-    fn unheld(
+    /// Plans the truncation of a log in a directory, and says what holds its records.
+    fn plan<'a>(
         &self,
-        dir: &Directory,
-        name: &LogName,
+        entry: &'a LogEntry,
         segments: &[SegmentInfo],
+        sizes: impl FnOnce() -> Result<Vec<SegmentSize>, LogError>,
         context: &Context,
-    ) -> Result<Offset, LogError> {
-        let entry = dir.entry(name)?;
-        let hold = entry.hold();
-        let sizes = || Ok(dir.reader(&entry)?.segment_sizes());
-        let counted = counted_for_hold(segments.to_vec(), self.hold_bytes, sizes)?;
-        let held = held_before(&counted, self.before, hold, self.hold_bytes);
-        let end = entry.numbers.stable_limit().map_or(held, |stable| stable.min(held));
+    ) -> Result<RemovalPlan<'a>, LogError> {
+        let append_offset = segments.last().map_or(Offset(0), |last| last.next_offset);
+        let facts = RemovalFacts {
+            entry,
+            segments: &counted_for_hold(segments.to_vec(), self.hold_bytes, sizes)?,
+            first_local: segments.first().map_or(Offset(0), |first| first.base_offset),
+            stable_offset: entry.numbers.stable_limit().unwrap_or(append_offset),
+            append_offset,
+            hold_bytes: self.hold_bytes,
+        };
+        let plan = facts.plan(RemovalKind::Truncation, self.before)?;
 
-        let last_removed =
-            segments.iter().rfind(|it| it.base_offset < end && it.next_offset <= end);
-        if let Some(hold) = hold
-            && last_removed.is_some_and(|segment| segment.next_offset > hold)
-        {
-            tracing::warn!(
-                "a cursor holds {name} from offset {hold} on, but is more than --hold-bytes behind: this truncation \
-                 includes records that it hasn't read"
-            );
-        } else if let Some(hold) = hold
-            && held < self.before
-        {
-            context.note(&format!(
+        match (plan.overtaken_hold, plan.obstacle) {
+            (Some(hold), _) => tracing::warn!(
+                "a cursor holds {} from offset {hold} on, but is more than --hold-bytes behind: this truncation \
+                 includes records that it hasn't read",
+                entry.name
+            ),
+            (None, Some(RemovalObstacle::Cursor(hold))) => context.note(&format!(
                 "a cursor holds the records from offset {hold} on; `proglog cursors list` shows it"
+            )),
+            (None, _) => {}
+        }
+        if let Some(RemovalObstacle::Transaction(stable)) = plan.obstacle {
+            context.note(&format!(
+                "an open transaction holds the records from offset {stable} on; `proglog transactions list` shows it"
             ));
         }
-
-        let Some(stable) = entry.numbers.stable_limit().filter(|stable| *stable < held) else {
-            return Ok(held);
-        };
-        context.note(&format!(
-            "an open transaction holds the records from offset {stable} on; `proglog transactions list` shows it"
-        ));
-        Ok(stable)
+        Ok(plan)
     }
 
     fn execute(
@@ -231,20 +228,15 @@ impl Truncation {
         recovery_notes::print(context, log.recovery());
 
         let segments = log.segments();
-        let trimmed = self.check(&(log.first_readable()..log.append_offset())).and_then(|()| {
-            let before = self.unheld(dir, name, &segments, context)?;
-            let entry = dir.entry(name)?;
-            let eviction = evicted_after(&entry, &segments, before);
-            if eviction != entry.eviction {
-                // Without this, the removed records would count as evicted.
+        let trimmed = dir.entry(name).and_then(|entry| {
+            let plan = self.plan(&entry, &segments, || Ok(log.segment_sizes()), context)?;
+            if let Some(change) = plan.eviction_change() {
                 let file = &dir.catalog()?.file;
-                let change = || file.change(Change::SetEviction(name.clone(), *id, eviction));
-                Ballast::of_catalog(file).retry_keeping(0, change)?;
+                Ballast::of_catalog(file).retry_keeping(0, || file.change(change.clone()))?;
             }
-            let removal = Removal::between(&segments, log.trim(before)?)
-                .with_evicted(&entry, eviction, &segments);
-            if entry.swap_end > Offset(0) && removal.records > 0 {
-                dir.catalog()?.file.change(Change::ForgetSwap(name.clone(), *id))?;
+            let removal = Removal::of(&entry, &segments, plan.eviction, log.trim(plan.before)?);
+            if let Some(change) = plan.final_change(removal.lowest) {
+                dir.catalog()?.file.change(change)?;
             }
             Ok(removal)
         });
@@ -270,81 +262,35 @@ impl Truncation {
     }
 }
 
-/// What a truncation leaves of a log's evicted records.
-fn evicted_after(entry: &LogEntry, segments: &[SegmentInfo], before: Offset) -> Eviction {
-    let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
-    let removed = first_local..Removal::predict(segments, before).lowest;
-    entry.eviction_after_truncation(before, removed).unwrap_or(entry.eviction)
-}
-
 impl Removal {
-    /// Adds the evicted records that are removed, since the log's entry gets this `eviction`.
-    fn with_evicted(
-        self,
+    /// Counts what is gone once the disk begins at `first_local`, and the log's entry has this `eviction`.
+    fn of(
         entry: &LogEntry,
-        eviction: Eviction,
         segments: &[SegmentInfo],
+        eviction: Option<Eviction>,
+        first_local: Offset,
     ) -> Removal {
-        let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
-        let n_evicted =
-            eviction.first_retained(first_local).since(entry.eviction.first_retained(first_local));
-        let lowest = eviction.first_retained(self.lowest).max(entry.deleted_to);
-        // Records that were deleted earlier don't count again.
-        let records = (self.records + n_evicted).min(lowest.since(entry.deleted_to));
-        Removal { records, lowest, ..self }
+        let gone = || segments.iter().take_while(|segment| segment.base_offset < first_local);
+        let n_local: u64 =
+            gone().map(|segment| segment.next_offset.since(segment.base_offset)).sum();
+        let bytes = gone().map(|segment| segment.store_bytes + segment.index_bytes).sum();
+
+        let eviction = eviction.unwrap_or(entry.eviction);
+        let old_first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
+        let old_start = entry.eviction.first_retained(old_first_local);
+        let n_evicted = eviction.first_retained(old_first_local).since(old_start);
+        let lowest = eviction.first_retained(first_local).max(entry.deleted_to);
+        Removal {
+            // Records that were deleted earlier don't count again.
+            records: (n_local + n_evicted).min(lowest.since(entry.deleted_to)),
+            lowest,
+            segments: Some(RemovedSegments { count: gone().count() as u64, bytes }),
+            is_compacted: false,
+        }
     }
 
     /// The noun for what `records` counts.
     pub(crate) const fn unit(&self) -> &'static str {
         if self.is_compacted { "offset" } else { "record" }
-    }
-
-    /// The removal that truncating before `before` would make.
-    fn predict(segments: &[SegmentInfo], before: Offset) -> Removal {
-        let gone = segments.iter().take_while(|segment| segment.next_offset <= before);
-        let lowest = gone.last().map(|segment| segment.next_offset);
-        let first = segments.first().map(|segment| segment.base_offset);
-        Removal::between(segments, lowest.or(first).unwrap_or_default())
-    }
-
-    /// The segments that lie before the lowest offset.
-    fn between(segments: &[SegmentInfo], lowest: Offset) -> Removal {
-        let gone = || segments.iter().take_while(|segment| segment.base_offset < lowest);
-        let records = gone().map(|segment| segment.next_offset.since(segment.base_offset)).sum();
-        let bytes = gone().map(|segment| segment.store_bytes + segment.index_bytes).sum();
-        let segments = RemovedSegments { count: gone().count() as u64, bytes };
-        Removal { records, lowest, segments: Some(segments), is_compacted: false }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_segments_wholly_before_it_go() {
-        let segments = [(10, 20), (20, 30), (30, 35)].map(|(base, next)| SegmentInfo {
-            base_offset: Offset(base),
-            next_offset: Offset(next),
-            store_bytes: 100,
-            index_bytes: 12,
-        });
-        for (before, lowest, n_segments) in [
-            (0, 10, 0),
-            (10, 10, 0),
-            (19, 10, 0),
-            (20, 20, 1),
-            (29, 20, 1),
-            (30, 30, 2),
-            (34, 30, 2),
-        ] {
-            let removed = Removal::predict(&segments, Offset(before));
-            let RemovedSegments { count, bytes } = removed.segments.expect("of a directory");
-            assert_eq!((removed.lowest.0, count), (lowest, n_segments), "{before}");
-            assert_eq!(bytes, 112 * n_segments);
-            assert_eq!(removed.records, 10 * n_segments);
-        }
-        assert_eq!(Removal::predict(&segments, Offset(35)).records, 25);
-        assert_eq!(Removal::predict(&[], Offset(0)).segments.map(|it| it.count), Some(0));
     }
 }

@@ -28,6 +28,7 @@ use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
+use crate::log::RemovalKind;
 use crate::log::node::replica::{Command, Extent, Replica, Round};
 use crate::log::producers::{Charge, IDLE_TIME, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::{Catalog, LogError, LogId, Offset, StoredFeature, check_batch};
@@ -188,14 +189,18 @@ impl Decider {
                 self.change_transaction(id, change).map(Outcome::Producer)
             }
             Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
-            Request::Trim { log, before, segments, is_requested: true } => {
-                self.truncate(log, *before, segments)
+            Request::Trim { log, before, segments, is_requested } => {
+                let kind =
+                    if *is_requested { RemovalKind::Truncation } else { RemovalKind::Retention };
+                self.remove(log, kind, *before, segments)
             }
-            Request::Trim { log, before, segments, .. } => self.trim(log, *before, segments),
             Request::DeleteRecords { log, before, segments } => {
-                self.delete_records(log, *before, segments)
+                self.remove(log, RemovalKind::Deletion { needs_space: false }, *before, segments)
             }
-            Request::Evict { log, before, segments, .. } => self.evict(log, *before, segments),
+            Request::Evict { log, before, segments, .. } => {
+                let last_timestamp_us = self.tail(log.1).extent.last_timestamp_us;
+                self.remove(log, RemovalKind::Eviction { last_timestamp_us }, *before, segments)
+            }
         };
         decided.unwrap_or_else(|rejection| Outcome::Rejected(rejection.into()))
     }

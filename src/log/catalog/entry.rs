@@ -115,21 +115,6 @@ impl LogEntry {
         self.settings.compact || self.eviction.was_compacted
     }
 
-    /// What a truncation before an offset makes of the evicted records, if it changes them. That has to be durable
-    /// before the local records in `removed` go, which begin at the first local offset and may be none.
-    pub(crate) fn eviction_after_truncation(
-        &self,
-        before: Offset,
-        removed: Range<Offset>,
-    ) -> Option<Eviction> {
-        // Evicted records take no disk space, so they don't count for the limit of a hold. They go only once local
-        // records after them exceed that limit.
-        let unheld = self.hold().map_or(before, |hold| hold.min(before));
-        let start = if removed.is_empty() { unheld.min(removed.start) } else { removed.end };
-        (self.eviction.has_records() && start > self.eviction.start)
-            .then_some(Eviction { start, ..self.eviction })
-    }
-
     pub(super) fn put_cursor(&mut self, cursor: Cursor) {
         self.release_hold(&cursor.name);
         if cursor.hold {

@@ -27,7 +27,6 @@ pub(super) mod bucket;
 mod catalog_space;
 mod cold_reads;
 mod cut;
-pub(super) mod deletion;
 mod expiry;
 pub(super) mod groups;
 pub(super) mod handle;

@@ -19,6 +19,7 @@ use tokio::sync::watch;
 
 use self::gate::Gate;
 use crate::locks::Mutex;
+use crate::log::RemovalKind;
 use crate::log::handles::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
@@ -36,8 +37,11 @@ pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
     /// Opens the log for a look, which keeps no file open.
     fn peek(&self, slot: &Slot) -> Result<LogReader, LogError>;
 
-    /// Lowers an offset before which segments are to be removed, as far as cursors hold them.
-    fn held_before(&self, slot: &Arc<Slot>, before: Offset) -> Result<Offset, LogError>;
+    /// The catalog with the cursors that other processes have set. Blocks.
+    fn latest_catalog(&self) -> Result<Arc<Catalog>, LogError>;
+
+    /// How much of a log holding cursors may keep.
+    fn hold_bytes(&self) -> u64;
 
     /// The catalog in memory; `None` if it can't be read. Never blocks.
     fn cached_catalog(&self) -> Option<Arc<Catalog>>;
@@ -518,6 +522,6 @@ impl RetainedLog for Arc<Slot> {
     }
 
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
-        self.trim(offset)
+        self.trim(RemovalKind::Retention, offset)
     }
 }

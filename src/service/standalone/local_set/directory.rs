@@ -10,12 +10,12 @@ use crate::log::handles::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogConfig, LogError, LogId, LogName, LogReader,
-    LogSet, LogSettings, Numbers, Offset, SyncPolicy, TimeRules, counted_for_hold,
+    LogSet, LogSettings, Numbers, Offset, SyncPolicy, TimeRules,
 };
+use crate::service::ServedBucket;
 use crate::service::meter::Meter;
 use crate::service::standalone::local::slot::{Slot, SlotOwner};
 use crate::service::vitals::{DiskWaits, ScrubState};
-use crate::service::{ServedBucket, ServedLog, kept_for_hold};
 
 /// The state of the directory that slots share. It doesn't own the slots.
 #[derive(Debug)]
@@ -141,14 +141,12 @@ impl SlotOwner for Directory {
         self.logs.catalog().read(self.catalog()?.find_stored(&slot.name, Some(slot.id))?)
     }
 
-    fn held_before(&self, slot: &Arc<Slot>, before: Offset) -> Result<Offset, LogError> {
-        let hold = self.refresh()?.find(&slot.name, Some(slot.id))?.hold();
-        if hold.is_none() {
-            return Ok(before);
-        }
-        let segments =
-            counted_for_hold(slot.segments(), self.config.hold_bytes, || slot.segment_sizes())?;
-        Ok(kept_for_hold(&slot.name, &segments, before, hold, self.config.hold_bytes))
+    fn latest_catalog(&self) -> Result<Arc<Catalog>, LogError> {
+        self.refresh()
+    }
+
+    fn hold_bytes(&self) -> u64 {
+        self.config.hold_bytes
     }
 
     fn cached_catalog(&self) -> Option<Arc<Catalog>> {

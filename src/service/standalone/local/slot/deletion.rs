@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use super::{Slot, SlotOwner};
-use crate::log::{Change, LogError, Offset};
-use crate::service::{Deletion, LogInfo};
+use super::Slot;
+use crate::log::{Change, LogError, Offset, RemovalKind};
 
 impl Slot {
     /// See [`Backend::delete_records`](crate::service::Backend::delete_records). Blocks.
@@ -12,41 +11,32 @@ impl Slot {
         self: &Arc<Self>,
         offset: Offset,
     ) -> Result<Offset, LogError> {
-        let owner = &*self.owner;
         let _removing = self.removing.lock();
-        let LogInfo { lowest, next: stable, .. } = self.info();
-        let next = self.append_offset();
-        if offset > next {
-            return Err(LogError::OutOfRange { offset, lowest, next });
-        }
-
-        let before = offset.min(stable);
-        let held = owner.held_before(self, before)?;
-        let catalog = owner.cached_catalog().ok_or_else(|| owner.damaged_catalog())?;
-        let entry = catalog.find(&self.name, Some(self.id))?;
-        let segments = self.segments();
-        let Deletion { start, remove_before } =
-            Deletion::plan(&segments, before, entry.hold(), held);
+        let (entry, segments) = self.entry_and_segments()?;
+        let facts = self.facts(&entry, &segments);
+        let plan = facts.plan(RemovalKind::Deletion { needs_space: false }, offset)?;
+        plan.warn_if_unread();
+        let start = plan.deleted_to.unwrap_or_default();
 
         // The start is stored first, so that a backup never takes the removed segments for a gap.
-        match self.store_start(owner, start) {
+        match self.store_start(start) {
+            Ok(()) if plan.first_local > facts.first_local || plan.eviction.is_some() => {
+                self.remove_segments(&plan)?;
+            }
             Err(error) if error.is_full_disk() => {
-                self.remove_segments(start)?;
-                self.store_start(owner, start)?;
+                self.remove_segments(
+                    &facts.plan(RemovalKind::Deletion { needs_space: true }, offset)?,
+                )?;
+                self.store_start(start)?;
             }
             stored => stored?,
-        }
-
-        let frees_segment =
-            segments.first().is_some_and(|first| first.next_offset <= remove_before);
-        if frees_segment || entry.eviction.has_records() {
-            self.remove_segments(remove_before)?;
         }
         Ok(self.info().lowest)
     }
 
     /// Raises the log start offset durably. Repeating the call completes one that has failed.
-    fn store_start(self: &Arc<Self>, owner: &dyn SlotOwner, start: Offset) -> Result<(), LogError> {
+    fn store_start(self: &Arc<Self>, start: Offset) -> Result<(), LogError> {
+        let owner = &self.owner;
         self.changing(|log| {
             // After a failed write, the start that readers see may not be durable.
             let is_unsure = log.deleted_to() > Offset(0) && !owner.is_catalog_durable();

@@ -6,47 +6,78 @@
 use std::sync::Arc;
 
 use super::Slot;
-use crate::log::{Change, Eviction, Log, LogEntry, LogError, Offset};
-use crate::service::{Evicted, LogInfo};
+use crate::log::{
+    LogEntry, LogError, Offset, RemovalFacts, RemovalKind, RemovalPlan, SegmentInfo,
+    counted_for_hold,
+};
+use crate::service::{Evicted, ServedLog};
 
 impl Slot {
     /// Removes the segments that lie wholly below `offset`, unless a cursor or an open transaction holds them. The next
     /// offset empties the log. Returns the new log start offset.
-    pub(in crate::service) fn trim(self: &Arc<Self>, offset: Offset) -> Result<Offset, LogError> {
+    pub(super) fn trim(
+        self: &Arc<Self>,
+        kind: RemovalKind,
+        offset: Offset,
+    ) -> Result<Offset, LogError> {
         let _removing = self.removing.lock();
-        let LogInfo { lowest, next: stable, .. } = self.info();
-        let before = if offset <= self.append_offset() {
-            self.owner.held_before(self, offset.min(stable))?
-        } else {
-            offset
-        };
-        if before < offset && before <= self.first_retained(self.first_local()) {
-            return Ok(lowest);
+        let (entry, segments) = self.entry_and_segments()?;
+        let plan = self.facts(&entry, &segments).plan(kind, offset)?;
+        plan.warn_if_unread();
+        // A log that is held from its start isn't opened.
+        if plan.before < offset && plan.before <= self.first_retained(Slot::first_local(self)) {
+            return Ok(plan.old_start);
         }
-        self.remove_segments(before)?;
-        Ok(self.info().lowest)
+        self.remove_segments(&plan)?;
+
+        let start = self.info().lowest;
+        if let Some(change) = plan.final_change(start) {
+            self.owner.commit(change)?;
+        }
+        Ok(start)
     }
 
-    /// Removes the evicted records and the whole segments below an offset. The caller holds `removing`.
-    pub(super) fn remove_segments(self: &Arc<Self>, before: Offset) -> Result<(), LogError> {
+    /// The log's latest entry, and its segments as a hold counts them. The caller holds `removing`.
+    pub(super) fn entry_and_segments(
+        self: &Arc<Self>,
+    ) -> Result<(LogEntry, Vec<SegmentInfo>), LogError> {
+        let entry = self.owner.latest_catalog()?.find(&self.name, Some(self.id))?.clone();
+        let mut segments = Slot::segments(self);
+        if entry.hold().is_some() {
+            segments =
+                counted_for_hold(segments, self.owner.hold_bytes(), || self.segment_sizes())?;
+        }
+        Ok((entry, segments))
+    }
+
+    pub(super) fn facts<'a>(
+        &self,
+        entry: &'a LogEntry,
+        segments: &'a [SegmentInfo],
+    ) -> RemovalFacts<'a, 'a> {
+        // Records that were appended after the segments were listed aren't judged, so they must not go.
+        let listed_end = segments.last().map_or(Offset(u64::MAX), |last| last.next_offset);
+        RemovalFacts {
+            entry,
+            segments,
+            first_local: self.first_local(),
+            stable_offset: self.info().next,
+            append_offset: self.append_offset().min(listed_end),
+            hold_bytes: self.owner.hold_bytes(),
+        }
+    }
+
+    /// Removes the evicted records and the whole segments of a plan. The caller holds `removing`.
+    pub(super) fn remove_segments(
+        self: &Arc<Self>,
+        plan: &RemovalPlan<'_>,
+    ) -> Result<(), LogError> {
         self.changing(|log| {
-            if let Some(entry) = self.entry()
-                && before <= log.append_offset()
-            {
-                let end = if before == log.append_offset() {
-                    before
-                } else {
-                    end_of_segments(log, before)
-                };
-                self.store(
-                    &entry,
-                    entry.eviction_after_truncation(before, log.first_local()..end),
-                )?;
-            }
-            self.producers.save_before_trim(log, before);
-            log.trim(before)?;
+            self.store_eviction(plan)?;
+            self.producers.save_before_trim(log, plan.before);
+            log.trim(plan.before)?;
             // On a full disk, the save succeeds only now.
-            self.producers.save_before_trim(log, before);
+            self.producers.save_before_trim(log, plan.before);
             Ok(())
         })
     }
@@ -63,18 +94,9 @@ impl Slot {
         };
         // A cycle may see the new start before the truncation returns, or only later.
         note_truncation();
-        let old_start = self.info().lowest;
-        let trimmed = self.trim(offset);
+        let start = self.trim(RemovalKind::Truncation, offset);
         note_truncation();
-
-        let start = trimmed?;
-        if let Some(entry) = self.entry()
-            && entry.swap_end > Offset(0)
-            && start > old_start
-        {
-            self.owner.commit(Change::ForgetSwap(entry.name, entry.id))?;
-        }
-        Ok(start)
+        start
     }
 
     /// Evicts the sealed segments that lie wholly below `before`.
@@ -86,13 +108,14 @@ impl Slot {
         self.changing(|log| {
             // The log has just been deleted.
             let Some(entry) = self.entry() else { return Ok(()) };
-            let end = end_of_segments(log, before.min(log.stable_offset()));
-            let eviction = entry
-                .eviction
-                .extended(log.first_local()..end, log.last_timestamp_us().unwrap_or(0));
-            self.store(&entry, Some(eviction))?;
-            self.producers.save_before_trim(log, end);
-            log.truncate_before(end).map(drop)
+            let mut sealed = log.segments();
+            sealed.pop();
+            let kind =
+                RemovalKind::Eviction { last_timestamp_us: log.last_timestamp_us().unwrap_or(0) };
+            let plan = self.facts(&entry, &sealed).plan(kind, before)?;
+            self.store_eviction(&plan)?;
+            self.producers.save_before_trim(log, plan.first_local);
+            log.truncate_before(plan.first_local).map(drop)
         })
     }
 
@@ -101,9 +124,8 @@ impl Slot {
         self.owner.cached_catalog()?.find(&self.name, Some(self.id)).ok().cloned()
     }
 
-    fn store(&self, entry: &LogEntry, eviction: Option<Eviction>) -> Result<(), LogError> {
-        let Some(eviction) = eviction else { return Ok(()) };
-        self.owner.commit(Change::SetEviction(entry.name.clone(), entry.id, eviction))
+    fn store_eviction(&self, plan: &RemovalPlan<'_>) -> Result<(), LogError> {
+        plan.eviction_change().map_or(Ok(()), |change| self.owner.commit(change))
     }
 
     /// The first offset on the disk or in the bucket, if the log's files begin at `first_local`. Never blocks.
@@ -129,7 +151,7 @@ impl Slot {
     /// The log's evicted records. With a bucket and a damaged catalog, nobody knows whether there are any.
     pub(in crate::service) fn evicted(&self) -> Result<Option<Evicted>, LogError> {
         let owner = &self.owner;
-        let first_local = self.first_local();
+        let first_local = Slot::first_local(self);
         match owner.cached_catalog() {
             Some(catalog) => {
                 Ok(Evicted::of((&self.name, self.id), first_local, &catalog, owner.bucket()))
@@ -140,10 +162,4 @@ impl Slot {
             None => Ok(None),
         }
     }
-}
-
-/// The end of the last sealed segment that lies wholly below an offset, or else the log's first local offset.
-fn end_of_segments(log: &Log, before: Offset) -> Offset {
-    let bases = log.segments().into_iter().map(|segment| segment.base_offset);
-    bases.take_while(|base| *base <= before).last().unwrap_or_default().max(log.first_local())
 }
