@@ -14,7 +14,7 @@ use hyper::Request;
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
 use super::lease::{Lease, LeasedBody, RECHECK_INTERVAL, RejectionTrailers};
-use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogName, SettingsChange};
+use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogName};
 use crate::security::{
     ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Identity, Login,
     LoginError, Resource, Session, Stored, Subject, Users, bearer_token,
@@ -368,22 +368,6 @@ impl Caller {
         self.may(log, Need::SeeTopic)
     }
 
-    /// Checks what a change of a topic needs, beyond [`Need::ChangeTopic`].
-    pub(super) fn require_change(
-        &self,
-        topic: &LogName,
-        n_partitions: Option<u32>,
-        settings: SettingsChange,
-    ) -> Result<(), AccessError> {
-        if n_partitions.is_some() {
-            self.require(topic, Need::Grow)?;
-        }
-        if settings != SettingsChange::default() {
-            self.require(topic, Need::Configure)?;
-        }
-        Ok(())
-    }
-
     /// Checks what deleting a topic needs, beyond [`Need::DeleteTopic`]. During a restore, it would cancel that.
     pub(super) fn require_topic_deletion(
         &self,
@@ -392,19 +376,6 @@ impl Caller {
     ) -> Result<(), AccessError> {
         let is_plain = logs.backend.cached_catalog().is_none_or(|it| !it.is_restoring(topic));
         if is_plain { Ok(()) } else { self.require(topic, Need::InFile(Action::Admin)) }
-    }
-
-    /// Checks what deleting one log needs, beyond [`Need::DeleteTopic`]. Kafka can delete only a whole topic.
-    pub(super) fn require_log_deletion(
-        &self,
-        logs: &Logs,
-        log: &LogName,
-    ) -> Result<(), AccessError> {
-        let catalog = logs.backend.cached_catalog().unwrap_or_default();
-        if catalog.topic(log).is_ok_and(|partitions| partitions.len() > 1) {
-            return self.require(log, Need::InFile(Action::Admin));
-        }
-        self.require_topic_deletion(logs, log)
     }
 
     /// Checks that a change of a group's offset in this log moves or deletes no plain cursor of the same name, unless
@@ -449,16 +420,6 @@ impl Caller {
     /// Like [`Caller::require_group`], but a denial is neither counted nor logged.
     pub(super) fn may_in_group(&self, group: &str, need: Need) -> bool {
         self.may_on(Resource::Group(group), need)
-    }
-
-    /// Checks the permission to delete a group or some of its offsets. `force` also removes its members.
-    pub(super) fn require_group_deletion(
-        &self,
-        group: &str,
-        force: bool,
-    ) -> Result<(), AccessError> {
-        self.require_group(group, Need::DeleteGroup)?;
-        if force { self.require_group(group, Need::UseGroup) } else { Ok(()) }
     }
 
     /// Whether the caller may delete a group's offset in a log, as part of deleting the group. The policy file asks for

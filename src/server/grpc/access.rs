@@ -3,9 +3,8 @@
 
 use hyper::HeaderMap;
 use hyper::header::HeaderValue;
-use tonic::Status;
 
-use super::status::with_code;
+use super::status::of_denial;
 use crate::security::AccessError;
 use crate::server::admission::{Access, Action, Need};
 
@@ -78,14 +77,9 @@ pub(super) fn access(path: &str) -> Option<Access> {
     row.map(|(_, access)| *access)
 }
 
-/// The status of a rejected call.
-pub(super) fn status(refusal: &AccessError) -> Status {
-    with_code(&refusal.code(), &refusal.to_string(), refusal.hint())
-}
-
 /// The trailers of a stream whose caller has lost the permission to read it.
 pub(super) fn trailers(refusal: &AccessError) -> Option<HeaderMap<HeaderValue>> {
     let mut trailers = HeaderMap::new();
-    status(refusal).add_header(&mut trailers).ok()?;
+    of_denial(refusal).add_header(&mut trailers).ok()?;
     Some(trailers)
 }

@@ -2,8 +2,9 @@
 
 use tonic::{Request, Response, Status};
 
+use super::status::of_denial;
 use super::status::status;
-use super::{access, target};
+use super::target;
 use crate::server::admission::{Action, Need};
 use crate::service::audit::Event;
 use crate::service::{BucketAction, LogRegistry};
@@ -17,7 +18,7 @@ pub(super) async fn ask(
     if action != BucketAction::Status {
         target::caller(&request)
             .require_for_all(Need::InFile(Action::Admin))
-            .map_err(|refusal| access::status(&refusal))?;
+            .map_err(|refusal| of_denial(&refusal))?;
     }
     let asked = async { logs.set()?.backend.ask_bucket(action).await };
     let event = (action == BucketAction::TakeOver).then(Event::bucket_taken_over);
@@ -31,7 +32,7 @@ pub(super) async fn preview_takeover(
 ) -> Result<Response<v1::TakeOverPreview>, Status> {
     target::caller(&request)
         .require_for_all(Need::InFile(Action::Admin))
-        .map_err(|refusal| access::status(&refusal))?;
+        .map_err(|refusal| of_denial(&refusal))?;
     let previewed = async { logs.set()?.preview_takeover().await };
     let effects = previewed.await.map_err(|error| status(&error))?;
     Ok(Response::new(v1::TakeOverPreview { effects }))

@@ -30,6 +30,7 @@ use super::long_calls::LongCalls;
 use super::messages::{MessageLimits, MessageMemory};
 use super::rejections::AppendCall;
 use super::response_memory::ResponseMemory;
+use super::status::of_denial;
 use super::status::{status, too_many_logins};
 use crate::server::admission::{
     Access, Admission, Caller, Certificate, Denial, Need, Remote, subject_of,
@@ -228,7 +229,7 @@ impl Calls {
         let _wait = self.logs.vitals.waits.begin_request();
         let caller = self.admission.admit(needed, name.as_deref(), remote, request);
         let caller = caller.map_err(|denial| match denial {
-            Denial::Refused(refusal) => reject(access::status(&refusal)),
+            Denial::Refused(refusal) => reject(of_denial(&refusal)),
             Denial::BadName(error) => reject(status(&error)),
             Denial::Busy => reject(too_many_logins()),
         })?;
@@ -248,7 +249,7 @@ impl Admitted {
     /// Subjects the body of a response to the call's memory, permission and deadline.
     fn guard(self, mut response: Response, took: Duration) -> Response {
         if let Some(Err(refusal)) = self.caller.as_ref().map(|it| it.confirm_response(took)) {
-            response = access::status(&refusal).into_http();
+            response = of_denial(&refusal).into_http();
         }
         if let Some(memory) = self.response_memory {
             response = response.map(|body| memory.attach_to(body));

@@ -5,22 +5,19 @@ use tonic::{Request, Response, Status, Streaming};
 use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
+use super::status::of_denial;
 use super::status::status;
 use super::status::with_code;
-use super::{access, backups, bucket, groups, restore, target, transactions};
+use super::{backups, bucket, groups, restore, target, transactions};
 use crate::error::StableCode;
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
-    TopicAction, TopicChange,
 };
-use crate::server::admission::{Action, Need};
-use crate::service::audit::Event;
+use crate::server::admission::Need;
+use crate::server::changes::{CURSORS, Changes};
 use crate::service::{self, BucketAction, ServiceError};
 use crate::wire::v1::log_server::Log;
 use crate::wire::v1::{self, cursor_update};
-
-/// What it takes to use plain cursors.
-const CURSORS: Need = Need::InFile(Action::Consume);
 
 type Responded<T> = Result<Response<T>, Status>;
 
@@ -33,14 +30,13 @@ impl LogService {
         self.logs.set().map_err(|error| status(&error))
     }
 
-    /// The log that a message names, if the caller may do this with it.
-    fn named<T>(
-        &self,
-        request: &Request<T>,
-        log: (&str, &str),
-        need: Need,
-    ) -> Result<(LogName, Option<LogId>), Status> {
-        target::named(&self.admission, &target::caller(request), log, need)
+    /// The name and the id of the log that a message names.
+    fn named(&self, name: &str, id: &str) -> Result<(LogName, Option<LogId>), Status> {
+        Ok((target::log_name(&self.admission, name)?, target::log_id(id)?))
+    }
+
+    fn changes<T>(&self, request: &Request<T>) -> Changes<'_> {
+        target::changes(&self.logs, request)
     }
 }
 
@@ -123,9 +119,9 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::CreateLogRequest>,
     ) -> Responded<v1::LogSummary> {
         let message = request.get_ref();
-        let (name, _) = self.named(&request, (&message.log, ""), Need::CreateTopic)?;
+        let name = target::log_name(&self.admission, &message.log)?;
         let settings = message.settings.unwrap_or_default().into();
-        respond(self.set()?.create(&name, settings).await, Into::into)
+        Ok(Response::new(self.changes(&request).create_log(&name, settings).await?.into()))
     }
 
     async fn configure_log(
@@ -133,14 +129,9 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::ConfigureLogRequest>,
     ) -> Responded<v1::LogSummary> {
         let message = request.get_ref();
-        let (name, id) =
-            self.named(&request, (&message.log, &message.log_id), Need::ChangeTopic)?;
+        let (name, id) = self.named(&message.log, &message.log_id)?;
         let change = settings_change(message.settings, &message.unset)?;
-        let permitted = target::caller(&request).require(&name, Need::Configure);
-        permitted.map_err(|refusal| access::status(&refusal))?;
-        let event = Event::of_log_change(&name, change);
-        let changed = self.set()?.configure(&name, id, change);
-        respond(target::actor(&request).record(event, changed).await, Into::into)
+        Ok(Response::new(self.changes(&request).configure_log(&name, id, change).await?.into()))
     }
 
     async fn delete_log(
@@ -148,13 +139,9 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteLogRequest>,
     ) -> Responded<v1::DeleteLogResponse> {
         let message = request.get_ref();
-        let (name, id) =
-            self.named(&request, (&message.log, &message.log_id), Need::DeleteTopic)?;
-        let permitted = target::caller(&request).require_log_deletion(self.set()?, &name);
-        permitted.map_err(|refusal| access::status(&refusal))?;
-        let event = Event::log_deleted(&name);
-        let deleted = target::actor(&request).record(event, self.set()?.delete(&name, id)).await;
-        respond(deleted, |()| v1::DeleteLogResponse {})
+        let (name, id) = self.named(&message.log, &message.log_id)?;
+        self.changes(&request).delete_log(&name, id).await?;
+        Ok(Response::new(v1::DeleteLogResponse {}))
     }
 
     async fn truncate_log(
@@ -162,12 +149,9 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::TruncateLogRequest>,
     ) -> Responded<v1::TruncateLogResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), Need::Truncate)?;
-        let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
-        let truncation = log.truncate_before(Offset(message.before));
-        respond(target::actor(&request).record_truncation(&name, truncation).await, |lowest| {
-            v1::TruncateLogResponse { lowest_offset: lowest.0 }
-        })
+        let (name, id) = self.named(&message.log, &message.log_id)?;
+        let lowest = self.changes(&request).truncate_log(&name, id, Offset(message.before)).await?;
+        Ok(Response::new(v1::TruncateLogResponse { lowest_offset: lowest.0 }))
     }
 
     async fn list_logs(
@@ -182,7 +166,7 @@ impl v1::logs_server::Logs for LogService {
             self.logs.page(after, limit, move |name| caller.may_see(name)).await
         } else {
             let name = target::log_name(&self.admission, &only)?;
-            caller.require(&name, Need::SeeTopic).map_err(|refusal| access::status(&refusal))?;
+            caller.require(&name, Need::SeeTopic).map_err(|refusal| of_denial(&refusal))?;
             self.set()?.describe(&name, None).await.map(|log| (vec![log], None))
         };
         respond(page, |(logs, next_after)| v1::ListLogsResponse {
@@ -194,14 +178,11 @@ impl v1::logs_server::Logs for LogService {
 
     async fn create_topic(&self, request: Request<v1::CreateTopicRequest>) -> Responded<v1::Topic> {
         let message = request.get_ref();
-        let (topic, id) = self.named(&request, (&message.topic, ""), Need::CreateTopic)?;
-        let n_partitions = message.partitions.unwrap_or(1);
+        let name = target::log_name(&self.admission, &message.topic)?;
         let settings = message.settings.unwrap_or_default().into();
-        let action = TopicAction::Create { n_partitions, settings };
-        respond(
-            self.set()?.put_topic(TopicChange { id, ..TopicChange::new(&topic, action) }).await,
-            Into::into,
-        )
+        let topic =
+            self.changes(&request).create_topic(&name, message.partitions, settings).await?;
+        Ok(Response::new(topic.into()))
     }
 
     async fn configure_topic(
@@ -209,17 +190,11 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::ConfigureTopicRequest>,
     ) -> Responded<v1::Topic> {
         let message = request.get_ref();
-        let (topic, id) =
-            self.named(&request, (&message.topic, &message.log_id), Need::ChangeTopic)?;
+        let (name, id) = self.named(&message.topic, &message.log_id)?;
         let settings = settings_change(message.settings, &message.unset)?;
-        let permitted =
-            target::caller(&request).require_change(&topic, message.partitions, settings);
-        permitted.map_err(|refusal| access::status(&refusal))?;
-        let action = TopicAction::Configure { n_partitions: message.partitions, settings };
-        let change = TopicChange { id, ..TopicChange::new(&topic, action) };
-        let event = Event::of_topic_change(&change);
-        let changed = target::actor(&request).record(event, self.set()?.put_topic(change)).await;
-        respond(changed, Into::into)
+        let topic =
+            self.changes(&request).configure_topic(&name, id, message.partitions, settings).await?;
+        Ok(Response::new(topic.into()))
     }
 
     async fn delete_topic(
@@ -227,21 +202,16 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteTopicRequest>,
     ) -> Responded<v1::DeleteTopicResponse> {
         let message = request.get_ref();
-        let (topic, id) =
-            self.named(&request, (&message.topic, &message.log_id), Need::DeleteTopic)?;
-        let permitted = target::caller(&request).require_topic_deletion(self.set()?, &topic);
-        permitted.map_err(|refusal| access::status(&refusal))?;
-        let change = TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) };
-        let event = Event::of_topic_change(&change);
-        let deleted = target::actor(&request).record(event, self.set()?.change_topic(change)).await;
-        respond(deleted, |()| v1::DeleteTopicResponse {})
+        let (name, id) = self.named(&message.topic, &message.log_id)?;
+        self.changes(&request).delete_topic(&name, id).await?;
+        Ok(Response::new(v1::DeleteTopicResponse {}))
     }
 
     async fn get_topic(&self, request: Request<v1::GetTopicRequest>) -> Responded<v1::Topic> {
         let name = target::log_name(&self.admission, &request.get_ref().topic)?;
         target::caller(&request)
             .require(&name, Need::SeeTopic)
-            .map_err(|refusal| access::status(&refusal))?;
+            .map_err(|refusal| of_denial(&refusal))?;
         respond(self.set()?.topic(&name).await, Into::into)
     }
 
@@ -308,21 +278,10 @@ impl v1::logs_server::Logs for LogService {
         &self,
         request: Request<v1::SetCursorsRequest>,
     ) -> Responded<v1::SetCursorsResponse> {
-        let caller = target::caller(&request);
-        let actor = target::actor(&request);
-        let messages = request.into_inner().cursors;
-        let are_commits =
-            groups::find_stored_commits(&self.logs, &self.admission, &caller, &messages).await?;
-
+        let changes = self.changes(&request);
         let mut updates = Vec::new();
-        for (message, is_commit) in messages.into_iter().zip(are_commits) {
-            let log = (&*message.log, &*message.log_id);
-            let need = if is_commit { Need::Read } else { CURSORS };
-            let (name, id) = target::named(&self.admission, &caller, log, need)?;
-            if message.hold == Some(true) {
-                target::named(&self.admission, &caller, log, Need::InFile(Action::Admin))?;
-            }
-
+        for message in request.into_inner().cursors {
+            let (log, id) = self.named(&message.log, &message.log_id)?;
             let expected = match message.expected {
                 Some(cursor_update::Expected::ExpectedOffset(offset)) => {
                     Expected::At(Offset(offset))
@@ -331,31 +290,15 @@ impl v1::logs_server::Logs for LogService {
                 Some(cursor_update::Expected::ExpectNone(false)) | None => Expected::Any,
             };
             let v1::CursorUpdate { cursor, offset, note, hold, .. } = message;
-            let is_foreign = !caller.may_in_group(&cursor, Need::UseGroup);
-            updates.push((
-                name,
-                id,
-                CursorUpdate {
-                    name: cursor,
-                    offset: Offset(offset),
-                    expected,
-                    note,
-                    hold,
-                    is_foreign,
-                },
-            ));
+            let update =
+                CursorUpdate { expected, note, hold, ..CursorUpdate::new(&cursor, Offset(offset)) };
+            updates.push((log, id, update));
         }
-
-        let foreign = updates.iter().filter(|(_, _, update)| update.is_foreign);
-        let cursors = foreign.map(|(log, _, update)| (log, &*update.name)).collect();
-        groups::require_for_cursors(self.set()?, &caller, cursors).await?;
-        let released = updates.iter().filter(|(_, _, update)| update.hold == Some(false));
-        let released = released.map(|(log, _, update)| (log, &*update.name)).collect();
-        groups::require_for_holds(self.set()?, &caller, released).await?;
-
-        respond(self.logs.set_cursors(&actor, updates).await, |cursors| v1::SetCursorsResponse {
+        // `read --group` commits with this method, so stored rules for the group count here.
+        let cursors = changes.set_cursors(updates, Need::UseGroup).await?;
+        Ok(Response::new(v1::SetCursorsResponse {
             cursors: cursors.into_iter().map(Into::into).collect(),
-        })
+        }))
     }
 
     async fn delete_cursor(
@@ -363,17 +306,11 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteCursorRequest>,
     ) -> Responded<v1::DeleteCursorResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), CURSORS)?;
+        let (name, id) = self.named(&message.log, &message.log_id)?;
         let expected =
             message.expected_offset.map_or(Expected::Any, |offset| Expected::At(Offset(offset)));
-        let cursors = vec![(&name, &*message.cursor)];
-        let caller = target::caller(&request);
-        groups::require_for_cursors(self.set()?, &caller, cursors.clone()).await?;
-        groups::require_for_holds(self.set()?, &caller, cursors).await?;
-        let deleted = self.set()?.delete_cursor(&name, id, message.cursor.clone(), expected);
-        let event = Event::cursor_deleted(&name, &message.cursor);
-        let deleted = target::actor(&request).record(event, deleted).await;
-        respond(deleted, |()| v1::DeleteCursorResponse {})
+        self.changes(&request).delete_cursor(&name, id, &message.cursor, expected).await?;
+        Ok(Response::new(v1::DeleteCursorResponse {}))
     }
 
     async fn list_cursors(
@@ -381,7 +318,8 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::ListCursorsRequest>,
     ) -> Responded<v1::ListCursorsResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), CURSORS)?;
+        let log = (&*message.log, &*message.log_id);
+        let (name, id) = target::named(&self.admission, &target::caller(&request), log, CURSORS)?;
         let only = Some(message.only.clone()).filter(|only| !only.is_empty());
         respond(self.set()?.cursors(&name, id, only).await, |cursors| v1::ListCursorsResponse {
             cursors: cursors.into_iter().map(Into::into).collect(),

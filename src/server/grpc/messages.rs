@@ -17,6 +17,7 @@ use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
 use super::access;
+use super::status::of_denial;
 use super::status::{status, too_long, too_slow};
 use crate::locks::Mutex;
 use crate::server::ServerConfig;
@@ -208,7 +209,7 @@ impl<B> LimitedBody<B> {
         if let Some(lease) = &mut self.lease
             && let Poll::Ready(refusal) = lease.poll_revoked(context)
         {
-            return Poll::Ready(access::status(&refusal));
+            return Poll::Ready(of_denial(&refusal));
         }
         if self.may_be_silent() {
             return Poll::Pending;
@@ -241,7 +242,7 @@ where
         if let Some(data) = frame.data_ref().filter(|data| !data.is_empty()) {
             self.reserve(data)?;
             if let Some(lease) = &mut self.lease {
-                lease.renew().map_err(|refusal| access::status(&refusal))?;
+                lease.renew().map_err(|refusal| of_denial(&refusal))?;
             }
         }
         Poll::Ready(Some(Ok(frame)))

@@ -2,8 +2,9 @@
 
 use tonic::{Request, Status};
 
+use super::status::of_denial;
 use super::status::status;
-use super::{access, target};
+use super::target;
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{CatalogError, Cursor, LogEntry, LogError};
 use crate::server::admission::{Action, Admission, Caller, Need};
@@ -115,7 +116,7 @@ fn permit(admission: &Admission, caller: &Caller, entry: &mut LogEntry) -> Resul
     require(admission, caller, entry.name.as_str())?;
     let on_group = Need::InFile(Action::Consume);
     for cursor in entry.cursors().filter(|cursor| cursor.is_group) {
-        caller.require_group(&cursor.name, on_group).map_err(|refusal| access::status(&refusal))?;
+        caller.require_group(&cursor.name, on_group).map_err(|refusal| of_denial(&refusal))?;
     }
     // As in SetCursors, a group doesn't start from a cursor of somebody who may not use that group.
     *entry = entry.with_cursors(entry.cursors().map(|cursor| Cursor {

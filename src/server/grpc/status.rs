@@ -5,6 +5,8 @@ use std::time::Duration;
 use tonic::Status;
 
 use crate::error::StableCode;
+use crate::security::AccessError;
+use crate::server::changes::ChangeError;
 use crate::service::ServiceError;
 pub(super) use crate::wire::status::with_code;
 use crate::wire::status::{details, with_details};
@@ -19,6 +21,20 @@ pub(super) fn status(error: &ServiceError) -> Status {
         details.set_resource_info("", resource, "", "");
     }
     with_details(&error.code, &parts.message, details, parts.retry_after)
+}
+
+/// The status of a call that isn't allowed.
+pub(super) fn of_denial(denial: &AccessError) -> Status {
+    with_code(&denial.code(), &denial.to_string(), denial.hint())
+}
+
+impl From<ChangeError> for Status {
+    fn from(error: ChangeError) -> Status {
+        match error {
+            ChangeError::Denied(denial) => of_denial(&denial),
+            ChangeError::Failed(error) => status(&error),
+        }
+    }
 }
 
 /// The trailer with the number of the record, from 1, for which an append is rejected.

@@ -3,12 +3,13 @@
 use hyper::header::{HeaderName, HeaderValue};
 use tonic::{Request, Status};
 
-use super::access;
+use super::status::of_denial;
 use super::status::status;
 use super::status::with_code;
 use crate::error::StableCode;
 use crate::log::{LogError, LogId, LogName, ProducerError};
 use crate::server::admission::{Admission, Caller, Need};
+use crate::server::changes::Changes;
 use crate::server::rejection_log::ClientAddress;
 use crate::service::audit::Actor;
 use crate::service::{LogHandle, LogRegistry, Offset, Producer};
@@ -30,6 +31,10 @@ pub(super) fn caller<T>(request: &Request<T>) -> Caller {
 pub(super) fn actor<T>(request: &Request<T>) -> Actor {
     let address = request.extensions().get::<ClientAddress>().map(|address| address.0);
     caller(request).actor("grpc", address)
+}
+
+pub(super) fn changes<'a, T>(logs: &'a LogRegistry, request: &Request<T>) -> Changes<'a> {
+    Changes { logs, caller: caller(request), actor: actor(request) }
 }
 
 /// The name of the log in the metadata.
@@ -56,7 +61,7 @@ pub(super) fn named(
     need: Need,
 ) -> Result<(LogName, Option<LogId>), Status> {
     let name = log_name(admission, name)?;
-    caller.require(&name, need).map_err(|refusal| access::status(&refusal))?;
+    caller.require(&name, need).map_err(|refusal| of_denial(&refusal))?;
     Ok((name, log_id(id)?))
 }
 
@@ -68,7 +73,7 @@ pub(super) fn log_name(admission: &Admission, name: &str) -> Result<LogName, Sta
     }
 }
 
-fn log_id(id: &str) -> Result<Option<LogId>, Status> {
+pub(super) fn log_id(id: &str) -> Result<Option<LogId>, Status> {
     let bad = || {
         with_code(
             &StableCode::BadLogName,

@@ -3,8 +3,9 @@
 use tokio::task::spawn_blocking;
 use tonic::{Request, Status};
 
+use super::status::of_denial;
 use super::status::status;
-use super::{access, target};
+use super::target;
 use crate::log::Catalog;
 use crate::server::admission::{Action, Caller, Need};
 use crate::service::audit::Event;
@@ -59,7 +60,7 @@ pub(super) async fn abort(
 ) -> Result<v1::AbortTransactionResponse, Status> {
     let id = &request.get_ref().id;
     let permitted = target::caller(&request).require_transaction(id, Need::InFile(Action::Admin));
-    permitted.map_err(|refusal| access::status(&refusal))?;
+    permitted.map_err(|refusal| of_denial(&refusal))?;
     let aborted = async { logs.set()?.abort_transaction(id).await };
     let aborted = target::actor(&request).record(Event::transaction_aborted(id), aborted).await;
     aborted.map_err(|error| status(&error))?;

@@ -13,6 +13,7 @@ use super::query::{LOG_ID, NAMED_PREFIX};
 use super::request_error::RequestError;
 use crate::log::{LogId, LogName};
 use crate::server::admission::Caller;
+use crate::server::changes::Changes;
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;
 use crate::service::audit::Actor;
@@ -38,6 +39,10 @@ impl Context {
     /// The client, for the trace of its changes.
     pub(super) fn actor(&self) -> Actor {
         self.caller.actor("http", self.address.map(|address| address.0))
+    }
+
+    pub(super) fn changes(&self) -> Changes<'_> {
+        Changes { logs: &self.app.logs, caller: self.caller.clone(), actor: self.actor() }
     }
 
     /// The log that the request is for. A handler calls this once.

@@ -16,6 +16,7 @@ use crate::error::StableCode;
 use crate::log::{CatalogError, LogError};
 use crate::security::AccessError;
 use crate::server::admission::Denial;
+use crate::server::changes::ChangeError;
 use crate::server::limits::record_check::InvalidRecord;
 use crate::server::rejection_log::Rejection;
 use crate::service::ServiceError;
@@ -215,6 +216,15 @@ impl From<RequestError> for Problem {
 impl From<AccessError> for Problem {
     fn from(error: AccessError) -> Problem {
         RequestError::Access(error).into()
+    }
+}
+
+impl From<ChangeError> for Problem {
+    fn from(error: ChangeError) -> Problem {
+        match error {
+            ChangeError::Denied(denial) => denial.into(),
+            ChangeError::Failed(error) => error.into(),
+        }
     }
 }
 

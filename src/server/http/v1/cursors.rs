@@ -14,13 +14,9 @@ use super::super::query::{Query, number};
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::error::StableCode;
-use crate::log::{Cursor, CursorUpdate, Expected, LogName, Offset};
-use crate::server::admission::{Action, Need};
-use crate::service::audit::Event;
+use crate::log::{Cursor, CursorUpdate, Expected, Offset};
+use crate::server::changes::{CURSORS, ChangeError};
 use crate::text::catalog_json::CursorDocument;
-
-const CURSORS: Need = Need::InFile(Action::Consume);
-const HOLDS: Need = Need::InFile(Action::Admin);
 
 const EXPECT: &str = "expect_offset";
 const SET_BODY: &str = r#"one JSON object, such as {"offset":7}"#;
@@ -101,9 +97,6 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
     let name = cursor_name(&request);
     let (body, query) = json_body::read(&context, request, &[EXPECT]).await?;
     let SetCursor { offset, note, hold } = json_body::parse(&body, SET_BODY)?;
-    if hold == Some(true) {
-        context.caller.require(context.name(), HOLDS)?;
-    }
     let name = name?;
     let expected = expected(&query)?;
     if offset.is_none() && expected == Expected::Absent {
@@ -112,12 +105,7 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
     }
 
     let logs = context.app.logs.set()?;
-    require_group(&context, &name).await?;
-    if hold == Some(false) {
-        require_for_holds(&context, vec![(context.name(), &*name)]).await?;
-    }
-
-    let is_foreign = !context.caller.may_in_group(&name, CURSORS);
+    let changes = context.changes();
     let keeps_offset = offset.is_none() && expected == Expected::Any;
     let mut n_retries = if keeps_offset { Cursor::MAX_RETRIES } else { 0 };
     loop {
@@ -132,18 +120,14 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
             }
         };
 
-        let update = CursorUpdate {
-            name: name.clone(),
-            offset,
-            expected,
-            note: note.clone(),
-            hold,
-            is_foreign,
-        };
+        let update =
+            CursorUpdate { expected, note: note.clone(), hold, ..CursorUpdate::new(&name, offset) };
         let updates = vec![(context.name().clone(), context.log_id, update)];
-        match context.app.logs.set_cursors(&context.actor(), updates).await {
+        match changes.set_cursors(updates, CURSORS).await {
             // A consumer has moved the cursor meanwhile.
-            Err(error) if error.code == StableCode::CursorMismatch && n_retries > 0 => {
+            Err(ChangeError::Failed(error))
+                if error.code == StableCode::CursorMismatch && n_retries > 0 =>
+            {
                 n_retries -= 1
             }
             set => return Ok(document(&set?.pop().map(CursorDocument::from))?),
@@ -172,29 +156,8 @@ pub(super) async fn delete_cursor(
 ) -> Result<StatusCode, Problem> {
     let name = cursor_name(&request)?;
     let expected = expected(&Query::of(&request, &[EXPECT])?)?;
-    require_group(&context, &name).await?;
-    require_for_holds(&context, vec![(context.name(), &*name)]).await?;
-    let event = Event::cursor_deleted(context.name(), &name);
-    let deleted =
-        context.app.logs.set()?.delete_cursor(context.name(), context.log_id, name, expected);
-    context.actor().record(event, deleted).await?;
+    context.changes().delete_cursor(context.name(), context.log_id, &name, expected).await?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-/// Checks the group's permission, if the cursor is a group's offset.
-async fn require_group(context: &Context, cursor: &str) -> Result<(), Problem> {
-    let cursors = vec![(context.name(), cursor)];
-    let group = context.app.logs.set()?.forbidden_group(cursors, &context.caller).await?;
-    Ok(group.map_or(Ok(()), |group| context.caller.require_group(group, CURSORS))?)
-}
-
-/// Checks the permission to release the holds of these cursors, if they have any.
-pub(super) async fn require_for_holds(
-    context: &Context,
-    cursors: Vec<(&LogName, &str)>,
-) -> Result<(), Problem> {
-    let log = context.app.logs.set()?.forbidden_hold(cursors, &context.caller).await?;
-    Ok(log.map_or(Ok(()), |log| context.caller.require(log, HOLDS))?)
 }
 
 fn cursor_name(request: &Request) -> Result<String, RequestError> {

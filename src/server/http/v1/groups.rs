@@ -1,7 +1,5 @@
 //! `/v1/groups`: lists, describes, resets and deletes consumer groups.
 
-use std::collections::BTreeSet;
-
 use axum::extract::Request;
 use axum::response::Response;
 use hyper::StatusCode;
@@ -14,11 +12,9 @@ use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::{Query, positive, truth};
 use super::super::request_error::RequestError;
-use super::cursors::require_for_holds;
 use super::json_body;
-use crate::log::{LogName, ResetOptions};
+use crate::log::ResetOptions;
 use crate::server::admission::Need;
-use crate::service::audit::Event;
 use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::reset_to::reset_to;
@@ -90,7 +86,8 @@ pub(super) async fn list_groups(context: Context, request: Request) -> Result<Re
     ),
 )]
 pub(super) async fn get_group(context: Context, request: Request) -> Result<Response, Problem> {
-    let name = permitted_name(&context, &request, Need::SeeGroup)?;
+    let name = group_name(&request)?;
+    context.caller.require_group(&name, Need::SeeGroup)?;
     Query::of(&request, &[])?;
     let group = context.app.logs.set()?.describe_group(name, context.caller.clone()).await?;
     Ok(document(&GroupDocument::from(group))?)
@@ -117,7 +114,7 @@ pub(super) async fn get_group(context: Context, request: Request) -> Result<Resp
     ),
 )]
 pub(super) async fn reset_group(context: Context, request: Request) -> Result<Response, Problem> {
-    let name = permitted_name(&context, &request, Need::UseGroup);
+    let name = group_name(&request);
     let body = json_body::read(&context, request, &[]).await;
     let name = name?;
     let ResetGroup { topic, to, partition, dry_run, force } =
@@ -125,11 +122,8 @@ pub(super) async fn reset_group(context: Context, request: Request) -> Result<Re
     let to = reset_to(&OffsetSpec::parse(&to), &to)
         .map_err(|reason| RequestError::Malformed { reason, expected: RESET_BODY })?;
     let topic = context.app.admission.log_name(&topic)?;
-    context.caller.require(&topic, Need::Read)?;
-    require_for_plain_cursors(&context, &name, |log| topic.covers(log)).await?;
     let options = ResetOptions { to, partition, dry_run, force };
-    let reset = context.app.logs.set()?.reset_group(&name, &topic, options);
-    let reset = context.actor().record_reset(&name, &topic, options, reset).await?;
+    let reset = context.changes().reset_group(&name, &topic, options).await?;
     Ok(document(&ResetDocument::of(&name, topic.as_str(), dry_run, &reset))?)
 }
 
@@ -156,50 +150,23 @@ pub(super) async fn delete_group(
     context: Context,
     request: Request,
 ) -> Result<StatusCode, Problem> {
-    let name = permitted_name(&context, &request, Need::DeleteGroup)?;
+    let name = group_name(&request)?;
     let query = Query::of(&request, &["topic", "force"])?;
     let force = query.get("force", truth)?.unwrap_or_default();
-    context.caller.require_group_deletion(&name, force)?;
-    if let Some(topic) = query.get("topic", |topic| Ok(topic.to_owned()))? {
-        let topic = context.app.admission.log_name(&topic)?;
-        context.caller.require(&topic, Need::Read)?;
-        let mut found = context.app.logs.set()?.logs_of_group(&name).await?;
-        found.retain(|(log, _)| topic.covers(log));
-        require_for_plain_cursors(&context, &name, |log| topic.covers(log)).await?;
-        let cursors = found.iter().map(|(log, _)| (log, &*name)).collect();
-        require_for_holds(&context, cursors).await?;
-        let deleted = context.app.logs.set()?.delete_group_offsets(&name, &topic, force);
-        context.actor().record(Event::offsets_deleted(&name, topic.as_str()), deleted).await?;
-        return Ok(StatusCode::NO_CONTENT);
+    let changes = context.changes();
+    match query.get("topic", |topic| Ok(topic.to_owned()))? {
+        Some(topic) => {
+            let topic = context.app.admission.log_name(&topic)?;
+            changes.delete_group_offsets(&name, &topic, force).await?;
+        }
+        None => changes.delete_group(&name, force).await?,
     }
-    let logs = context.app.logs.set()?;
-    let found = logs.logs_of_group(&name).await?;
-    found.iter().try_for_each(|(log, _)| context.caller.require_log_of_group(&name, log))?;
-    let names = BTreeSet::from_iter(found.iter().map(|(log, _)| log.clone()));
-    require_for_plain_cursors(&context, &name, |log| names.contains(log)).await?;
-    let cursors = found.iter().map(|(log, _)| (log, &*name)).collect();
-    require_for_holds(&context, cursors).await?;
-    let event = Event::group_deleted(&name);
-    context.actor().record(event, logs.delete_group(name, found, force)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// See [`crate::server::admission::Caller::require_cursors`].
-async fn require_for_plain_cursors(
-    context: &Context,
-    group: &str,
-    is_changed: impl Fn(&LogName) -> bool,
-) -> Result<(), Problem> {
-    let catalog = context.app.logs.set()?.backend.read_barrier().await?;
-    Ok(context.caller.require_cursors(&catalog, group, is_changed)?)
-}
-
-/// The name in the path, if the caller may do this with that group.
-#[allow(clippy::result_large_err, reason = "the handlers return this error as it is")]
-fn permitted_name(context: &Context, request: &Request, need: Need) -> Result<String, Problem> {
+/// The name in the path.
+fn group_name(request: &Request) -> Result<String, RequestError> {
     let name = percent_decode_str(request.uri().path().split('/').nth(3).unwrap_or_default());
     let bad = |_| RequestError::BadParameter { name: "group", reason: "is not UTF-8".to_owned() };
-    let name = name.decode_utf8().map_err(bad)?;
-    context.caller.require_group(&name, need)?;
-    Ok(name.into_owned())
+    Ok(name.decode_utf8().map_err(bad)?.into_owned())
 }

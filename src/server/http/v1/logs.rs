@@ -13,8 +13,7 @@ use super::super::query::{Query, positive};
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::{LogName, LogSummary, SettingsChange};
-use crate::server::admission::{Caller, Need};
-use crate::service::audit::Event;
+use crate::server::admission::Caller;
 use crate::text::catalog_json::ListedLog;
 use crate::text::settings_json::Settings;
 
@@ -107,7 +106,7 @@ pub(super) async fn create_log(context: Context, request: Request) -> Result<Res
     let settings =
         if body.is_empty() { Settings::default() } else { json_body::parse(&body, SETTINGS)? };
     let settings = SettingsChange::from(settings).settings();
-    let created = context.app.logs.set()?.create(context.name(), settings).await?;
+    let created = context.changes().create_log(context.name(), settings).await?;
     Ok((StatusCode::CREATED, document(&listed(&created, &context.caller))?).into_response())
 }
 
@@ -129,9 +128,7 @@ pub(super) async fn create_log(context: Context, request: Request) -> Result<Res
 pub(super) async fn configure_log(context: Context, request: Request) -> Result<Response, Problem> {
     let body = json_body::read(&context, request, &[]).await?.0;
     let change = json_body::parse::<Settings>(&body, SETTINGS)?.into();
-    context.caller.require(context.name(), Need::Configure)?;
-    let changed = context.app.logs.set()?.configure(context.name(), context.log_id, change);
-    let log = context.actor().record(Event::of_log_change(context.name(), change), changed).await?;
+    let log = context.changes().configure_log(context.name(), context.log_id, change).await?;
     Ok(document(&listed(&log, &context.caller))?)
 }
 
@@ -151,8 +148,6 @@ pub(super) async fn configure_log(context: Context, request: Request) -> Result<
 )]
 pub(super) async fn delete_log(context: Context, request: Request) -> Result<StatusCode, Problem> {
     Query::of(&request, &[])?;
-    context.caller.require_log_deletion(context.app.logs.set()?, context.name())?;
-    let deleted = context.app.logs.set()?.delete(context.name(), context.log_id);
-    context.actor().record(Event::log_deleted(context.name()), deleted).await?;
+    context.changes().delete_log(context.name(), context.log_id).await?;
     Ok(StatusCode::NO_CONTENT)
 }

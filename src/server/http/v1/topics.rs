@@ -12,10 +12,9 @@ use super::super::problem::Problem;
 use super::super::query::Query;
 use super::json_body;
 use super::logs::PageQuery;
-use crate::log::{TopicAction, TopicChange, TopicSummary};
+use crate::log::TopicSummary;
 use crate::server::admission::{Caller, Denial, Need};
 use crate::service::ServiceError;
-use crate::service::audit::Event;
 use crate::text::settings_json::TopicSettings;
 use crate::text::topic_json::TopicDocument;
 
@@ -106,9 +105,8 @@ pub(super) async fn create_topic(context: Context, request: Request) -> Result<R
     let body = json_body::read(&context, request, &[]).await?.0;
     let body =
         if body.is_empty() { TopicSettings::default() } else { json_body::parse(&body, SETTINGS)? };
-    let n_partitions = body.partitions.unwrap_or(1);
-    let action = TopicAction::Create { n_partitions, settings: body.change().settings() };
-    let topic = context.app.logs.set()?.put_topic(TopicChange::new(context.name(), action)).await?;
+    let settings = body.change().settings();
+    let topic = context.changes().create_topic(context.name(), body.partitions, settings).await?;
     Ok((StatusCode::CREATED, whole(&topic, &context.caller)?).into_response())
 }
 
@@ -136,11 +134,9 @@ pub(super) async fn configure_topic(
 ) -> Result<Response, Problem> {
     let body = json_body::read(&context, request, &[]).await?.0;
     let body = json_body::parse::<TopicSettings>(&body, SETTINGS)?;
-    context.caller.require_change(context.name(), body.partitions, body.change())?;
-    let action = TopicAction::Configure { n_partitions: body.partitions, settings: body.change() };
-    let change = TopicChange::new(context.name(), action);
-    let event = Event::of_topic_change(&change);
-    let topic = context.actor().record(event, context.app.logs.set()?.put_topic(change)).await?;
+    let changes = context.changes();
+    let topic =
+        changes.configure_topic(context.name(), None, body.partitions, body.change()).await?;
     Ok(whole(&topic, &context.caller)?)
 }
 
@@ -163,9 +159,6 @@ pub(super) async fn delete_topic(
     request: Request,
 ) -> Result<StatusCode, Problem> {
     Query::of(&request, &[])?;
-    context.caller.require_topic_deletion(context.app.logs.set()?, context.name())?;
-    let change = TopicChange::new(context.name(), TopicAction::Delete);
-    let event = Event::of_topic_change(&change);
-    context.actor().record(event, context.app.logs.set()?.change_topic(change)).await?;
+    context.changes().delete_topic(context.name(), None).await?;
     Ok(StatusCode::NO_CONTENT)
 }

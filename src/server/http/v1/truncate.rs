@@ -11,7 +11,8 @@ use super::super::problem::Problem;
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::LogEntry;
-use crate::service::{Offset, ServiceError, truncation_point};
+use crate::server::changes::ChangeError;
+use crate::service::{Offset, truncation_point};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::now_us;
 
@@ -52,9 +53,8 @@ pub(in crate::server::http) struct Truncated {
 pub(super) async fn truncate(context: Context, request: Request) -> Result<Response, Problem> {
     let body = json_body::read(&context, request, &[]).await?.0;
     let Truncate { before } = parse(&body)?;
-    let log = context.log().await?;
-    let truncation = log.truncate_before(Offset(before));
-    let lowest = context.actor().record_truncation(context.name(), truncation).await?;
+    let lowest =
+        context.changes().truncate_log(context.name(), context.log_id, Offset(before)).await?;
     Ok(document(&Truncated { lowest_offset: lowest.0 })?)
 }
 
@@ -114,9 +114,13 @@ pub(super) async fn truncate_topic(
     for log in catalog.topic(context.name())? {
         let truncated = truncate_partition(&context, log, time_us).await;
         let number = log.name.partition_number();
-        partitions.push(
-            truncated.map_err(|it| Problem::of_partition(it, number, &partitions, Vec::new()))?,
-        );
+        match truncated {
+            Ok(partition) => partitions.push(partition),
+            Err(ChangeError::Failed(error)) => {
+                return Err(Problem::of_partition(error, number, &partitions, Vec::new()));
+            }
+            Err(denied) => return Err(denied.into()),
+        }
     }
     Ok(document(&TopicTruncated { partitions })?)
 }
@@ -139,14 +143,13 @@ async fn truncate_partition(
     context: &Context,
     entry: &LogEntry,
     time_us: Option<u64>,
-) -> Result<PartitionTruncated, ServiceError> {
+) -> Result<PartitionTruncated, ChangeError> {
     let log = context.app.logs.get(&entry.name, Some(entry.id)).await?;
     let before = match time_us {
         Some(time_us) => truncation_point(&log, &entry.name, time_us).await?,
         None => log.latest_info().await?.next,
     };
-    let lowest =
-        context.actor().record_truncation(&entry.name, log.truncate_before(before)).await?;
+    let lowest = context.changes().truncate_log(&entry.name, Some(entry.id), before).await?;
     let partition = entry.name.partition_number();
     let (info, end) = log.info_and_end();
     Ok(PartitionTruncated {
