@@ -7,11 +7,11 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use super::directory::{Directory, Files, directory};
+use crate::log::for_tests::{Plan, dump_index, plan_repair};
 use crate::log::fuzzing::frame::checksummed_beginning;
 use crate::log::{
     Append, Consent, CorruptReason, FindingKind, Log, LogConfig, LogError, LogReader, NewRecord,
-    Offset, Plan, Record, RepairStep, Repaired, Report, SyncPolicy, dump_index, plan_repair,
-    repair, verify,
+    Offset, Record, RepairStep, Repaired, Report, SyncPolicy, repair, verify,
 };
 
 /// Makes the directory that `bytes` describe in `scratch`, reads it in every way, opens it as a log, and appends.

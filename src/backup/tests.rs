@@ -23,10 +23,11 @@ use self::random::Random;
 use crate::backup::{BackupError, BackupPass, Options, Outcome, Session, Stop};
 use crate::log::base::simulated::{disk_call, memory_disk, random};
 use crate::log::copies::backup::BackupDir;
+use crate::log::for_tests::verify_on;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::{
     Append, CatalogReader, CursorUpdate, FindingKind, Log, LogConfig, LogEntry, LogName, LogSet,
-    NewRecord, Offset, PackOptions, Record, SyncPolicy, verify_on,
+    NewRecord, Offset, PackOptions, Record, SyncPolicy,
 };
 
 const BACKUP: &str = "/backup";

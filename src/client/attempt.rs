@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn a_status_without_numbers_keeps_its_hint() {
-        let status = crate::wire::status::with_code(Code::PermissionDenied, "denied", "no", "ask");
+        let status = crate::wire::status::with_code(&StableCode::PermissionDenied, "no", "ask");
         let AttemptFailure::Rejected(rejection) = AttemptFailure::of(&status) else {
             panic!("the server responded");
         };

@@ -9,7 +9,6 @@ use super::base::system::fs::OsFileSystem;
 use super::checking::dump::{DumpedEntry, dump_numbered_index};
 use super::checking::dump_blocks::dump_blocks_of;
 use super::checking::repair::plan_in;
-use super::checking::repair_plan::Plan;
 use super::{LogError, Offset};
 
 pub use super::base::format::record::TYPE_LOST;
@@ -19,6 +18,7 @@ pub use super::catalog::{GroupReset, GroupStatus, ResetOptions, ResetTo};
 pub use super::checking::dump::EntryState;
 pub use super::checking::dump_blocks::DumpedBlock;
 pub use super::checking::repair::repair_on;
+pub use super::checking::repair_plan::Plan;
 pub use super::checking::verify::verify_on;
 pub use super::node::wal as member;
 

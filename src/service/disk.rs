@@ -132,7 +132,7 @@ impl Watermarks {
         u64::try_from(headroom).unwrap_or(u64::MAX)
     }
 
-    pub(crate) const fn rejection(self, used_percent: u8) -> ServiceError {
+    pub(crate) fn rejection(self, used_percent: u8) -> ServiceError {
         ServiceError::disk_nearly_full(used_percent, self.low)
     }
 }
@@ -324,7 +324,8 @@ mod tests {
         for (n_used, used_percent) in [(10, None), (96, Some(96)), (91, Some(91)), (89, None)] {
             let inodes = Usage { used: n_used, available: 100 - n_used };
             level.note(disk(20, 80), Some(inodes), Watermarks::new(95, 90).ok());
-            let found = level.rejection.as_ref().map(|rejection| rejection.numbers()[0].1);
+            let found =
+                level.rejection.as_ref().and_then(|rejection| rejection.number("used_percent"));
             assert_eq!(found, used_percent, "{n_used}");
         }
     }

@@ -70,8 +70,8 @@ impl LogHandle {
 
 impl ServiceError {
     /// The code, spelled as users see it.
-    pub fn code(&self) -> &str {
-        self.code.name()
+    pub fn code(&self) -> &'static str {
+        self.code.row().name
     }
 }
 

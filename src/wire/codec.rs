@@ -7,8 +7,8 @@ use std::marker::PhantomData;
 
 use bytes::Buf;
 use prost::Message;
+use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder};
-use tonic::{Code, Status};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use super::status::with_code;
@@ -253,6 +253,8 @@ no_limits! {
 
 #[cfg(test)]
 mod tests {
+    use tonic::Code;
+
     use super::*;
 
     fn batch(n_records: usize, n_headers: usize) -> Vec<u8> {

@@ -89,7 +89,9 @@ impl BackupPass<'_> {
     /// Opens the copy of a log. A first copy has no segment after a crash in [`LogCopy::begin_at`], and begins again.
     pub(super) fn open_copy(&self, log: &LogEntry) -> Result<LogCopy, BackupError> {
         self.own(match self.backup.open_log(log) {
-            Err(error) if error.code() == StableCode::LogMissing && self.is_first_copy(log) => {
+            Err(error)
+                if error.stable_code() == StableCode::LogMissing && self.is_first_copy(log) =>
+            {
                 self.backup.begin_again(log).and_then(|()| self.backup.open_log(log))
             }
             opened => opened,

@@ -11,10 +11,11 @@ use super::{BACKUP, pass};
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::kafka_copy::{Found, KafkaCopy};
 use crate::log::copies::backup::kafka_record::{KafkaRecord, Unstorable};
+use crate::log::for_tests::verify_on;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::{
     CatalogReader, DEFAULT_MAX_RECORD_BYTES, LogConfig, LogEntry, LogError, LogId, LogName,
-    LogReader, LogSet, LogSettings, Offset, PackOptions, verify_on,
+    LogReader, LogSet, LogSettings, Offset, PackOptions,
 };
 use crate::text::time::now_us;
 

@@ -20,7 +20,7 @@ fn back_up(source: &TestSource, disk: &MemoryDisk) {
 
 /// The error code of a pass that has to fail.
 fn rejection(source: &TestSource, disk: &MemoryDisk) -> String {
-    pass(source.path(), disk).map(drop).unwrap_err().code().to_owned()
+    pass(source.path(), disk).map(drop).unwrap_err().code().to_string()
 }
 
 fn read(disk: &MemoryDisk) -> String {

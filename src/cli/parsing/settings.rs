@@ -31,7 +31,6 @@ use self::keys::{dotted, key_of};
 pub(crate) use self::near_misses::warn_of_near_misses;
 pub(crate) use self::sources::{Setting, SettingSource, Settings};
 use super::missing;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::error::StableCode;
 

@@ -7,7 +7,7 @@ use super::Target;
 use super::logs::entry_of;
 use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
-use crate::cli::{reporting::exit::Exit, system::blocking_client::resolve_on_server};
+use crate::cli::system::blocking_client::resolve_on_server;
 #[cfg(feature = "program")]
 use crate::client::LogStatus;
 use crate::error::StableCode;

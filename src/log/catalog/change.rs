@@ -170,6 +170,20 @@ impl Edit {
         matches!(self, Edit::SetCursor(..) | Edit::DeleteCursor(..) | Edit::SetGroup(..))
     }
 
+    /// Names the log of an edit that a round carries, if that edit concerns a single log.
+    pub(crate) fn in_log(mut self, name: &LogName) -> Edit {
+        if let Edit::SetCursor(log, _)
+        | Edit::DeleteCursor(log, _)
+        | Edit::Number(log, _)
+        | Edit::SetEviction(log, _)
+        | Edit::ForgetSwap(log)
+        | Edit::DeleteRecords(log, _) = &mut self
+        {
+            log.clone_from(name);
+        }
+        self
+    }
+
     /// The log that has to exist before this edit. `None` if the edit creates its log, or concerns no listed log.
     pub(crate) const fn existing_log(&self) -> Option<&LogName> {
         match self {

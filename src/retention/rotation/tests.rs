@@ -7,7 +7,8 @@ use super::*;
 use crate::locks::Mutex;
 use crate::log::base::simulated::memory_disk::{End, MemoryDisk};
 use crate::log::base::simulated::random::Random;
-use crate::log::{Append, FindingKind, LogConfig, NewRecord, Verdict, verify, verify_on};
+use crate::log::for_tests::verify_on;
+use crate::log::{Append, FindingKind, LogConfig, NewRecord, Verdict, verify};
 
 const DIR: &str = "/log";
 const LIMIT_BYTES: u64 = 4096;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use jsonwebtoken::EncodingKey;
 
+use super::config::MAX_LEEWAY;
 use super::*;
 use crate::security::testing::{TestDir, base64url, new_token, now_s, token_of, verifier};
 

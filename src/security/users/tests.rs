@@ -13,11 +13,12 @@ use super::verifier::MAX_WAITING;
 use super::*;
 use crate::locks::Mutex;
 use crate::log::access::{AccessEdit, ScramMechanism, StoredAccess, StoredUser, UserId};
+use crate::security::Secret;
+use crate::security::reload::Reload;
 use crate::security::stored::AccessTrust;
 use crate::security::syntax::credential::ScramHash::{Sha256, Sha512};
 use crate::security::syntax::users_file::{User, UsersFile};
 use crate::security::testing::TestDir;
-use crate::security::{Reload, Secret};
 
 // The exchange of RFC 7677, section 3.
 const CLIENT_FIRST: &str = "n,,n=user,r=rOprNGfwEbeRWgbNEkqO";

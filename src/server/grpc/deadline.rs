@@ -11,7 +11,7 @@ use axum::response::Response;
 use hyper::body::Frame;
 use hyper::header::{HeaderMap, HeaderName};
 use tokio::time::{Sleep, sleep};
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::status::with_code;
 use crate::error::StableCode;
@@ -122,6 +122,8 @@ impl HttpBody for DeadlineBody {
 
 #[cfg(test)]
 mod tests {
+    use tonic::Code;
+
     use http_body_util::BodyExt;
 
     use super::*;

@@ -16,7 +16,6 @@ use hyper::body::{Frame, SizeHint};
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
-use super::access;
 use super::status::of_denial;
 use super::status::{status, too_long, too_slow};
 use crate::locks::Mutex;

@@ -67,7 +67,7 @@ use crate::log::{
     Offset, PackOptions, PackStatus, Waiting, max_segment_bytes,
 };
 use crate::retention::enforcer::RetainedLog;
-use crate::service::{Background, ServiceError, TemporaryBytes};
+use crate::service::{Background, TemporaryBytes};
 use crate::telemetry::PackFigures;
 
 /// The pause between two checks of all logs.

@@ -10,7 +10,6 @@ use proglog::log::{
     Append, CatalogReader, CursorUpdate, Expected, Header, Log, LogError, LogName, LogReader,
     NewRecord, Offset, Record,
 };
-use proglog::testing::private_methods::*;
 
 use crate::support::{LogDir, build, damage, small_segments};
 use crate::waiting::PATIENCE;

@@ -36,7 +36,7 @@ pub(super) fn frames_of(log: &MemberLog, index: u64) -> Vec<u8> {
 /// All records that users see.
 pub(super) fn seen(log: &MemberLog) -> Vec<Record> {
     let log = log.records();
-    records(log.scan(log.lowest_offset()).expect("a scan")).expect("records")
+    records(log.scan(log.first_readable()).expect("a scan")).expect("records")
 }
 
 /// The records of a batch for entry `index` of term 3, whose first record has offset `first`.

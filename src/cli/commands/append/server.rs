@@ -198,7 +198,7 @@ mod tests {
             end_of_span: None,
         };
         let rejected = |refusal, expected| {
-            check_ready(&log(refusal), Some(expected)).err().map(|failure| failure.code)
+            check_ready(&log(refusal), Some(expected)).err().map(|failure| failure.code.to_string())
         };
         assert_eq!(rejected(None, 99), None);
         assert_eq!(rejected(None, 100).as_deref(), Some("offset_mismatch"));

@@ -8,7 +8,6 @@ use super::args::ReadArgs;
 use super::merge::Render;
 use super::printer::{DISCARDED, missing_note};
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::counted;

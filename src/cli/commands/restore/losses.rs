@@ -56,7 +56,7 @@ pub(super) fn check(
 /// `None` if no segment is missing. The restore itself reports any other damage.
 fn find(backup: &Target, log: &LogEntry) -> Option<Loss> {
     let bounds = match backup.bounds_to_copy(log, Offset(0)) {
-        Err(error) if error.stable_code() == StableCode::LogMissing => {
+        Err(error) if error.code() == StableCode::LogMissing => {
             return Some(Loss { text: format!("all segments of {}", log.name), start: None });
         }
         bounds => bounds.ok()?,

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::*;
 use crate::cluster::raft::tests::alone;
+use crate::log::Edit;
 use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
 use crate::log::producers::Claim;
 use crate::log::{
@@ -95,7 +96,10 @@ async fn a_join_stands_between_the_appends_before_and_after_it() {
     let decider = decider_after(dir.path(), [plain(), plain(), join(), produce(1, 0)]).await;
     let of_log = decider.round.commands.iter().filter(|(id, _)| *id == log().1);
     let commands = Vec::from_iter(of_log.map(|(_, command)| command));
-    let join = Command::Number(NumberEdit::Join { number: 1, end: Offset(2) });
+    let join = Command::Edit(Edit::Number(
+        LogName::default(),
+        NumberEdit::Join { number: 1, end: Offset(2) },
+    ));
     assert!(
         matches!(commands[1..], [Command::Append(_), middle, Command::Append(_)] if *middle == join),
         "{commands:?}"

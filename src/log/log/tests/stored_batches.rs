@@ -29,10 +29,11 @@ use self::producer::Produced;
 use self::random::Random;
 use crate::log::base::format::record::NewRecord;
 use crate::log::base::simulated::{memory_disk, random};
+use crate::log::for_tests::verify_on;
 use crate::log::log::producers::Content;
 use crate::log::{
     Appended, BatchCodec, Log, LogConfig, LogError, LogReader, Offset, Origin, ProducerStamp,
-    Record, Scan, StorableRecords, Verdict, WriteBuffer, verify_on,
+    Record, Scan, StorableRecords, Verdict, WriteBuffer,
 };
 
 const DIR: &str = "/log";

@@ -123,20 +123,22 @@ impl Replica {
         changed: &mut dyn FnMut(LogId),
     ) -> usize {
         let mut state = self.state();
-        let to_edit =
-            |(id, command): &(LogId, Command<'_>)| command.to_edit(&state.logs.get(id)?.name);
+        let to_edit = |(id, command): &(LogId, Command<'_>)| {
+            let Command::Edit(edit) = command else { return None };
+            Some(edit.clone().in_log(&state.logs.get(id)?.name))
+        };
         let edits = Vec::from_iter(commands.iter().map_while(to_edit));
         let n_edits = edits.len();
         edits.into_iter().for_each(|edit| state.change(|catalog| catalog.put(edit)));
         drop(state);
         for (id, command) in &commands[..n_edits] {
-            if let Command::Number(_) = command
+            if let Command::Edit(Edit::Number(..)) = command
                 && let Some(log) = self.log(*id)
             {
                 log.follow(log.files().log(), &self.numbers(&log.name));
                 changed(*id);
             }
-            if let Command::DeleteRecords(before) = command
+            if let Command::Edit(Edit::DeleteRecords(_, before)) = command
                 && let Some(log) = self.log(*id)
             {
                 self.hide_deleted(&log, *before);
@@ -215,22 +217,7 @@ impl Replica {
                 state.deleted.push(Arc::clone(&log));
                 state.reshaped_before = entry.index + 1;
             }
-            Command::Create(..)
-            | Command::Stage(_)
-            | Command::Publish(_)
-            | Command::Replace(_)
-            | Command::SetCursor(_)
-            | Command::DeleteCursor(_)
-            | Command::SetGroup(..)
-            | Command::Number(_)
-            | Command::SetBucket(_)
-            | Command::SetEviction(_)
-            | Command::DeleteRecords(_)
-            | Command::ForgetSwap
-            | Command::Use(_)
-            | Command::SetBaselines(_)
-            | Command::Access(_)
-            | Command::SetTransaction(..) => {}
+            Command::Create(..) | Command::Stage(_) | Command::Replace(_) | Command::Edit(_) => {}
         }
         Ok(())
     }

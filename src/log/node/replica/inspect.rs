@@ -17,6 +17,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName};
+use crate::log::catalog::Edit;
 use crate::log::catalog::{Catalog, Checkpoint, LogsFolder, TransactionChange};
 use crate::log::checking::losses;
 use crate::log::checking::replica::check_wal;
@@ -222,7 +223,7 @@ fn after_replay(
                     let batch = ReceivedBatch::of_round(&frames, None, FrameSource::Foreign)?;
                     summary.next_offset = batch.first_offset.plus(batch.size.n_records);
                 }
-                Command::Trim(lowest) | Command::DeleteRecords(lowest) => {
+                Command::Trim(lowest) | Command::Edit(Edit::DeleteRecords(_, lowest)) => {
                     summary.lowest_offset = summary.lowest_offset.max(lowest)
                 }
                 _ => {}

@@ -11,14 +11,13 @@ use crate::log::base::format::message::{
 use crate::log::base::format::record::NewRecord;
 use crate::log::base::format::stored_batch::{StorableRecords, StoredBatch};
 use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
-use crate::log::catalog::access::{self, AccessEdit};
+use crate::log::catalog::access::{self};
 use crate::log::catalog::codec::{self, repeated, transactions};
 use crate::log::catalog::{
-    Baselines, BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogEntry,
-    LogSettings, StoredFeature, TransactionState,
+    Baselines, BucketState, Catalog, Definition, Edit, Eviction, Extent, LogEntry, LogSettings,
+    StoredFeature,
 };
 use crate::log::copies::restore::ChunkHead;
-use crate::log::single::transactions::NumberEdit;
 use crate::log::single::writing::batch::Origin;
 
 /// The commands that the leader has decided together.
@@ -42,33 +41,11 @@ pub(crate) enum Command<'a> {
     Configure(LogSettings),
     Define(Definition),
     Delete,
-    SetCursor(Cursor),
-    DeleteCursor(String),
-    /// Stores the state of a consumer group, or removes the group if the state is `None`. A group belongs to no single
-    /// log, so the command carries the id of the default log.
-    SetGroup(String, Option<Arc<[u8]>>),
-    /// Opens or closes a transaction's number in the log.
-    Number(NumberEdit),
-    /// Stores the state of a transactional id, or removes the id. Like `SetGroup`, it carries the default log's id.
-    SetTransaction(String, Option<Arc<TransactionState>>),
-    /// Replaces the state of the cluster's bucket. It carries the default log's id, too.
-    SetBucket(Arc<BucketState>),
-    /// Replaces the range of the log's evicted records.
-    SetEviction(Eviction),
-    /// Hides the records below this offset from readers. Unlike `Trim`, it changes no segment.
-    DeleteRecords(Offset),
-    /// Resets the log's `swap_end`.
-    ForgetSwap,
-    /// Notes that appends may have this feature from now on. It carries the default log's id.
-    Use(StoredFeature),
-    /// Replaces the baselines of all logs. It carries the default log's id.
-    SetBaselines(Baselines),
-    /// Changes ACL rules or users. It carries the default log's id.
-    Access(Vec<AccessEdit>),
+    /// Changes nothing but the catalog. A round knows logs only by their ids, so the edit names the default log until
+    /// [`Edit::in_log`] gives it the right name. An edit that concerns no single log carries the default log's id.
+    Edit(Edit),
     /// Creates a staged log.
     Stage(Box<LogEntry>),
-    /// Replaces a staged log's entry by this published one.
-    Publish(Box<LogEntry>),
     /// Deletes all live logs of some topics, and publishes these staged ones. It carries the default log's id.
     Replace(Vec<LogEntry>),
     /// Appends the frames of a chunk to a staged log, as one pack.
@@ -99,20 +76,8 @@ impl<'a> Round<'a> {
             Edit::Define(_, definition) => Command::Define(definition),
             Edit::Delete(_) | Edit::Forget(_) | Edit::Unstage(..) => Command::Delete,
             Edit::Replace(logs) => Command::Replace(logs),
-            Edit::SetCursor(_, cursor) => Command::SetCursor(cursor),
-            Edit::DeleteCursor(_, cursor) => Command::DeleteCursor(cursor),
-            Edit::SetGroup(name, state) => Command::SetGroup(name, state),
-            Edit::Number(_, edit) => Command::Number(edit),
-            Edit::SetTransaction(id, state) => Command::SetTransaction(id, state),
-            Edit::SetBucket(state) => Command::SetBucket(state),
-            Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
-            Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
-            Edit::Access(edits) => Command::Access(edits),
-            Edit::ForgetSwap(_) => Command::ForgetSwap,
-            Edit::Use(feature) => Command::Use(feature),
             Edit::Stage(log) => Command::Stage(log),
-            Edit::Publish(log) => Command::Publish(log),
-            Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
+            edit => edit.into(),
         };
 
         self.commands.push((id, command));
@@ -165,34 +130,6 @@ impl<'a> Command<'a> {
         matches!(self, Command::Create(..) | Command::Stage(_))
     }
 
-    /// The reverse of [`Round::push_edit`]. `None` for a command that changes more than the catalog.
-    pub(super) fn to_edit(&self, log: &LogName) -> Option<Edit> {
-        Some(match self {
-            Command::SetCursor(cursor) => Edit::SetCursor(log.clone(), cursor.clone()),
-            Command::DeleteCursor(cursor) => Edit::DeleteCursor(log.clone(), cursor.clone()),
-            Command::SetGroup(name, state) => Edit::SetGroup(name.clone(), state.clone()),
-            Command::Number(edit) => Edit::Number(log.clone(), edit.clone()),
-            Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
-            Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
-            Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
-            Command::Access(edits) => Edit::Access(edits.clone()),
-            Command::ForgetSwap => Edit::ForgetSwap(log.clone()),
-            Command::Use(feature) => Edit::Use(*feature),
-            Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
-            Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
-            Command::Publish(log) => Edit::Publish(log.clone()),
-            Command::Append(_)
-            | Command::Trim(_)
-            | Command::Stage(_)
-            | Command::AppendPack(..)
-            | Command::Replace(_)
-            | Command::Create(..)
-            | Command::Configure(_)
-            | Command::Define(_)
-            | Command::Delete => return None,
-        })
-    }
-
     /// The encoded size of an `Append`, including its log's id; `None` for other commands. Knowing the size in advance
     /// lets `encode` copy the frames only once.
     fn append_bytes(&self) -> Option<usize> {
@@ -209,43 +146,19 @@ impl<'a> Command<'a> {
                 codec::write_settings(message, settings);
             }),
             Command::Configure(settings) => {
-                message.message(5, |message| codec::write_settings(message, settings));
+                message.message(5, |it| codec::write_settings(it, settings))
             }
             Command::Delete => message.message(6, |_| {}),
-            Command::SetCursor(cursor) => {
-                message.message(7, |message| codec::write_cursor(message, cursor));
-            }
-            Command::DeleteCursor(name) => message.bytes(8, name.as_bytes()),
-            Command::SetGroup(name, state) => {
-                message.message(9, |message| codec::write_group(message, name, state.as_deref()));
-            }
             Command::Define(definition) => {
-                message.message(10, |message| codec::write_definition(message, definition));
+                message.message(10, |it| codec::write_definition(it, definition))
             }
-            Command::Number(edit) => {
-                message.message(11, |message| transactions::write_number_edit(message, edit));
-            }
-            Command::SetTransaction(id, state) => {
-                message.message(12, |it| transactions::write_state(it, id, state.as_deref()));
-            }
-            Command::SetBucket(state) => message.message(13, |message| state.write(message)),
-            Command::SetEviction(eviction) => {
-                message.message(14, |message| eviction.write(message))
-            }
-            Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
-            Command::ForgetSwap => message.number(24, 1),
-            Command::Access(edits) => {
-                message.message(25, |it| access::codec::write_edits(it, edits))
-            }
-            Command::Use(feature) => message.number(feature.mark().command, 1),
-            Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
-            Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
-            Command::Publish(log) => message.message(19, |message| codec::write_log(message, log)),
+            Command::Stage(log) => message.message(18, |it| codec::write_log(it, log)),
             Command::Replace(logs) => message.message(23, |it| codec::write_entries(it, logs)),
             Command::AppendPack(head, frames) => message.message(20, |message| {
                 head.write(message);
                 message.bytes(6, frames);
             }),
+            Command::Edit(edit) => write_edit(message, edit),
         }
     }
 
@@ -260,6 +173,7 @@ impl<'a> Command<'a> {
             ))
         };
         let cursor_name = |name: &[u8]| String::from_utf8(name.to_vec()).map_err(|_| MALFORMED);
+        let log = LogName::default;
 
         let fields = [
             message.bytes(2)?.map(|frames| Command::Append(frames.into())),
@@ -267,29 +181,33 @@ impl<'a> Command<'a> {
             message.message(4, create)?,
             message.message(5, codec::read_settings)?.map(Command::Configure),
             message.message(6, |_| Ok(Command::Delete))?,
-            message.message(7, codec::read_cursor)?.map(Command::SetCursor),
-            message.bytes(8)?.map(cursor_name).transpose()?.map(Command::DeleteCursor),
+            message.message(7, codec::read_cursor)?.map(|it| Edit::SetCursor(log(), it).into()),
+            message
+                .bytes(8)?
+                .map(cursor_name)
+                .transpose()?
+                .map(|it| Edit::DeleteCursor(log(), it).into()),
             message
                 .message(9, codec::read_group)?
-                .map(|(name, state)| Command::SetGroup(name, state)),
+                .map(|(name, state)| Edit::SetGroup(name, state).into()),
             message.message(10, codec::read_definition)?.map(Command::Define),
-            message.message(11, transactions::read_number_edit)?.map(Command::Number),
+            message
+                .message(11, transactions::read_number_edit)?
+                .map(|it| Edit::Number(log(), it).into()),
             message
                 .message(12, transactions::read_state)?
-                .map(|(id, state)| Command::SetTransaction(id, state)),
-            message
-                .message(13, BucketState::read)?
-                .map(|state| Command::SetBucket(Arc::new(state))),
-            message.message(14, Eviction::read)?.map(Command::SetEviction),
-            message.optional_number(15)?.map(|before| Command::DeleteRecords(Offset(before))),
-            message.message(17, Baselines::read)?.map(Command::SetBaselines),
-            message.message(18, codec::read_log)?.map(|log| Command::Stage(Box::new(log))),
-            message.message(19, codec::read_log)?.map(|log| Command::Publish(Box::new(log))),
+                .map(|(id, state)| Edit::SetTransaction(id, state).into()),
+            message.message(13, BucketState::read)?.map(|it| Edit::SetBucket(Arc::new(it)).into()),
+            message.message(14, Eviction::read)?.map(|it| Edit::SetEviction(log(), it).into()),
+            message.optional_number(15)?.map(|it| Edit::DeleteRecords(log(), Offset(it)).into()),
+            message.message(17, Baselines::read)?.map(|it| Edit::SetBaselines(it).into()),
+            message.message(18, codec::read_log)?.map(|it| Command::Stage(Box::new(it))),
+            message.message(19, codec::read_log)?.map(|it| Edit::Publish(Box::new(it)).into()),
             message.message(20, pack)?,
-            StoredFeature::read_mark(message, |mark| mark.command)?.map(Command::Use),
+            StoredFeature::read_mark(message, |mark| mark.command)?.map(|it| Edit::Use(it).into()),
             message.message(23, codec::read_logs)?.map(Command::Replace),
-            message.flag(24)?.then_some(Command::ForgetSwap),
-            message.message(25, access::codec::read_edits)?.map(Command::Access),
+            message.flag(24)?.then(|| Edit::ForgetSwap(log()).into()),
+            message.message(25, access::codec::read_edits)?.map(|it| Edit::Access(it).into()),
         ];
 
         let mut commands = fields.into_iter().flatten();
@@ -298,6 +216,44 @@ impl<'a> Command<'a> {
             (None, _) => Err(DecodeError::Newer),
             (Some(_), Some(_)) => Err(MALFORMED),
         }
+    }
+}
+
+impl From<Edit> for Command<'_> {
+    fn from(edit: Edit) -> Self {
+        Command::Edit(edit.in_log(&LogName::default()))
+    }
+}
+
+fn write_edit(message: &mut MessageWriter, edit: &Edit) {
+    match edit {
+        Edit::SetCursor(_, cursor) => message.message(7, |it| codec::write_cursor(it, cursor)),
+        Edit::DeleteCursor(_, name) => message.bytes(8, name.as_bytes()),
+        Edit::SetGroup(name, state) => {
+            message.message(9, |it| codec::write_group(it, name, state.as_deref()))
+        }
+        Edit::Number(_, edit) => {
+            message.message(11, |it| transactions::write_number_edit(it, edit))
+        }
+        Edit::SetTransaction(id, state) => {
+            message.message(12, |it| transactions::write_state(it, id, state.as_deref()))
+        }
+        Edit::SetBucket(state) => message.message(13, |it| state.write(it)),
+        Edit::SetEviction(_, eviction) => message.message(14, |it| eviction.write(it)),
+        Edit::DeleteRecords(_, before) => message.optional_number(15, Some(before.0)),
+        Edit::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
+        Edit::Publish(log) => message.message(19, |it| codec::write_log(it, log)),
+        Edit::Use(feature) => message.number(feature.mark().command, 1),
+        Edit::ForgetSwap(_) => message.number(24, 1),
+        Edit::Access(edits) => message.message(25, |it| access::codec::write_edits(it, edits)),
+        Edit::Create(..)
+        | Edit::Configure(..)
+        | Edit::Define(..)
+        | Edit::Delete(_)
+        | Edit::Forget(_)
+        | Edit::Stage(_)
+        | Edit::Unstage(..)
+        | Edit::Replace(_) => unreachable!("`push_edit` gives these commands of their own"),
     }
 }
 

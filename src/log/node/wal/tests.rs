@@ -216,9 +216,9 @@ fn the_committed_records_never_begin_after_their_end() {
             (0..N_BATCHES).for_each(|number| member.commit(2 * number + 1).expect("a commit"));
         });
         let log = member.records();
-        while log.next_offset() < Offset(N_BATCHES) {
-            let lowest = log.lowest_offset();
-            assert!(lowest <= log.next_offset(), "{lowest} is the lowest");
+        while log.stable_offset() < Offset(N_BATCHES) {
+            let lowest = log.first_readable();
+            assert!(lowest <= log.stable_offset(), "{lowest} is the lowest");
         }
     });
 }

@@ -4,7 +4,8 @@ use rcgen::string::{BmpString, PrintableString, TeletexString};
 use rcgen::{CertificateParams, DistinguishedName, DnType, DnValue, KeyPair};
 use rustls::pki_types::CertificateDer;
 
-use crate::security::tls::{CertificateSubject, SubjectError};
+use crate::security::tls::SubjectError;
+use crate::security::tls::subject::CertificateSubject;
 
 fn subject(names: &[(DnType, DnValue)]) -> Result<String, SubjectError> {
     let mut params = CertificateParams::default();

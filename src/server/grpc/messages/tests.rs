@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use tonic::Code;
 
 use super::*;
+use crate::server::grpc::access;
 use crate::wire::v1;
 
 const UNARY: &str = "/log.v1.Log/ProduceBatch";

@@ -147,7 +147,10 @@ async fn a_nearly_full_disk_holds_appends_off_until_it_is_not() {
     disk.fill_to(950);
     let refusal = log.refused().await;
     assert_eq!(refusal.code(), "disk_nearly_full");
-    assert_eq!(refusal.numbers(), [("used_percent", 95), ("low_percent", 90)]);
+    assert_eq!(
+        ["used_percent", "low_percent"].map(|name| refusal.number(name)),
+        [Some(95), Some(90)]
+    );
     let error = log.append(batch("rejected")).await.expect_err("too full");
     assert_eq!(error.code(), "disk_nearly_full");
     assert_eq!(log.info().refusal.map(|refusal| refusal.code()), Some("disk_nearly_full"));

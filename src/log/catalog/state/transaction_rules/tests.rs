@@ -215,7 +215,7 @@ fn a_group_with_pending_cursors_is_neither_reset_nor_deleted_even_by_force() {
     let reset = GroupChange::Reset { offsets: vec![(name.clone(), id, Offset(0))], force: true };
     for change in [reset, GroupChange::Delete { logs: vec![(name, id)], force: true }] {
         let rejection = fixture.apply(&Change::Group(GROUP.to_owned(), change)).unwrap_err();
-        assert_eq!(rejection.code(), "group_active");
+        assert_eq!(rejection.stable_code(), "group_active");
     }
 }
 
@@ -225,7 +225,7 @@ fn a_full_catalog_rejects_a_new_id_but_lets_a_transaction_end() {
     catalog.put_group("large", Some(vec![0; MAX_BYTES as usize].into()));
     let rejection =
         catalog.apply(&Change::Transaction("other".to_owned(), init(None))).unwrap_err();
-    assert_eq!(rejection.code(), "catalog_full");
+    assert_eq!(rejection.stable_code(), "catalog_full");
     let producer = catalog.transaction(ID).unwrap().producer;
     let end = TransactionChange::End { producer, outcome: TransactionOutcome::Commit };
     catalog.apply(&Change::Transaction(ID.to_owned(), end)).unwrap();

@@ -15,7 +15,7 @@ const fn content(n_records: u32) -> Content {
 }
 
 fn code(table: &ProducerTable, producer: Claim) -> Result<Decision, &'static str> {
-    table.apply_rules(&producer, content(2), NEXT).map_err(|error| error.code())
+    table.apply_rules(&producer, content(2), NEXT).map_err(|error| error.stable_code().row().name)
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::log::catalog::access::{
     AccessEdit, AclRule, Permission, StoredCredential, StoredUser, UserId,
 };
 use crate::log::catalog::{Baseline, Baselines, Catalog, Checkpoint, Edit, codec, tail};
-use crate::log::node::replica::{Command, Round};
+use crate::log::node::replica::Round;
 use crate::log::node::wal::Boundary;
 use crate::log::{LogId, PackOptions, StoredFeature, StoredFrame};
 
@@ -108,11 +108,7 @@ fn baselines_are_written_and_read_as_ever() {
             Baseline { offsets: Offset(id)..Offset(900), n_bytes: 5000, legacy_limit },
         );
     }
-    compare_everywhere(
-        "baselines",
-        Edit::SetBaselines(baselines.clone()),
-        Command::SetBaselines(baselines),
-    );
+    compare_everywhere("baselines", Edit::SetBaselines(baselines));
 }
 
 #[test]
@@ -140,7 +136,7 @@ fn rules_and_users_are_written_and_read_as_ever() {
         AccessEdit::SetUser("ann".to_owned(), Some(user)),
         AccessEdit::SetUser("bob".to_owned(), None),
     ];
-    compare_everywhere("access", Edit::Access(edits.clone()), Command::Access(edits));
+    compare_everywhere("access", Edit::Access(edits));
 }
 
 #[test]
@@ -155,12 +151,12 @@ fn a_head_with_a_count_is_written_and_read_as_ever() {
 }
 
 fn compare_mark(name: &str, feature: StoredFeature) {
-    compare_everywhere(name, Edit::Use(feature), Command::Use(feature));
+    compare_everywhere(name, Edit::Use(feature));
 }
 
 /// Compares a change of the catalog in a round, in both parts of a catalog's file, and in a checkpoint.
-fn compare_everywhere(name: &str, edit: Edit, command: Command<'_>) {
-    let round = Round { id: 1, after: 0, commands: vec![(LogId::default(), command)] };
+fn compare_everywhere(name: &str, edit: Edit) {
+    let round = Round { id: 1, after: 0, commands: vec![(LogId::default(), edit.clone().into())] };
     compare(&format!("round-with-{name}"), &round.encode());
     assert_eq!(Round::decode(&round.encode()).as_ref(), Ok(&round));
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::history::{self, History};
 use super::memory_disk::MemoryDisk;
 use super::node;
+use crate::log::Edit;
 use crate::log::catalog::{BucketState, Eviction, ObjectId};
 use crate::log::node::replica::{Checkpoint, Command, Replica, Round};
 use crate::log::node::wal::Boundary;
@@ -33,7 +34,10 @@ pub(super) fn state() -> Arc<BucketState> {
 }
 
 fn commands() -> Vec<(LogId, Command<'static>)> {
-    let commands = [Command::SetBucket(state()), Command::SetEviction(EVICTION)];
+    let commands = [
+        Command::Edit(Edit::SetBucket(state())),
+        Command::Edit(Edit::SetEviction(LogName::default(), EVICTION)),
+    ];
     commands.map(|command| (LogId::default(), command)).into()
 }
 
@@ -59,7 +63,8 @@ fn a_round_with_a_bucket_is_written_and_read_as_ever() {
 fn a_checkpoint_with_a_bucket_is_written_and_read_as_ever() {
     let mut catalog = Catalog::default();
     for (_, command) in commands() {
-        catalog.put(command.to_edit(&LogName::default()).unwrap());
+        let Command::Edit(edit) = command else { panic!("{command:?} is no edit") };
+        catalog.put(edit.clone());
     }
     let catalog = Arc::new(catalog);
     let checkpoint = Checkpoint { catalog, ..Checkpoint::of_boundary(Boundary::default()) };

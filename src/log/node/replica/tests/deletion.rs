@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::log::Edit;
 use crate::log::catalog::Checkpoint;
 use crate::log::node::replica::round::{Command, Round};
 use crate::log::node::wal::Boundary;
@@ -12,7 +13,8 @@ const CHECKPOINT: &[u8] = include_bytes!("../../../../../tests/data/checkpoint-w
 
 #[test]
 fn a_round_with_a_deletion_is_written_and_read_as_ever() {
-    let commands = vec![(LogId::default(), Command::DeleteRecords(Offset(3)))];
+    let commands =
+        vec![(LogId::default(), Command::Edit(Edit::DeleteRecords(LogName::default(), Offset(3))))];
     let round = Round { id: 1, after: 0, commands };
     assert_eq!(round.encode(), ROUND);
     assert_eq!(Round::decode(ROUND), Ok(round));

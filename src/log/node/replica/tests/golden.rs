@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use super::history::{self, History, seen_in};
 use super::node::{self, IDS, apply_all, receive};
+use crate::log::Edit;
+use crate::log::LogName;
 use crate::log::fs::OsFileSystem;
 use crate::log::node::replica::{Command, Replica, ReplicaConfig, WalEntry};
 use crate::log::node::wal::{Boundary, StoredPayload};
@@ -26,8 +28,10 @@ fn history() -> History {
         history.push(vec![history::append(default, 2 * number, 2), history::append(log, 0, 3)]);
         history.push(vec![(log, Command::Trim(Offset(1))), (log, Command::Configure(settings))]);
         history.push(vec![history::set_cursor(log, 2), history::set_cursor(default, 1)]);
-        history
-            .push(vec![(default, Command::DeleteCursor("c".to_owned())), (gone, Command::Delete)]);
+        history.push(vec![
+            (default, Command::Edit(Edit::DeleteCursor(LogName::default(), "c".to_owned()))),
+            (gone, Command::Delete),
+        ]);
     }
     history
 }

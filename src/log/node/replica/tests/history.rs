@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::random::Random;
+use crate::log::Edit;
 use crate::log::Origin;
 use crate::log::base::format::producer::ProducerStamp;
 use crate::log::node::replica::{Command, Extent, Replica, Round};
@@ -141,7 +142,7 @@ pub(super) fn create(log: LogId, name: &str) -> (LogId, Command<'static>) {
 
 pub(super) fn set_cursor(log: LogId, offset: u64) -> (LogId, Command<'static>) {
     let cursor = Cursor { name: "c".to_owned(), offset: Offset(offset), ..Cursor::default() };
-    (log, Command::SetCursor(cursor))
+    (log, Command::Edit(Edit::SetCursor(LogName::default(), cursor)))
 }
 
 fn random_command(model: &Model, random: &mut Random) -> (LogId, Command<'static>) {
@@ -159,11 +160,13 @@ fn random_command(model: &Model, random: &mut Random) -> (LogId, Command<'static
         }
         0..=2 => {
             let state = random.happens(70).then(|| next.to_be_bytes().into());
-            (id, Command::SetGroup("g".to_owned(), state))
+            (id, Command::Edit(Edit::SetGroup("g".to_owned(), state)))
         }
         3..=5 => (id, Command::Trim(Offset(random.within(log.lowest..=next)))),
         6 | 7 => set_cursor(id, random.within(0..=next)),
-        8 if log.cursor.is_some() => (id, Command::DeleteCursor("c".to_owned())),
+        8 if log.cursor.is_some() => {
+            (id, Command::Edit(Edit::DeleteCursor(LogName::default(), "c".to_owned())))
+        }
         _ => append(id, next, random.within(1..=6)),
     }
 }
@@ -185,22 +188,10 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
             log.settings = *settings;
         }
         Command::Configure(settings) => log.settings = *settings,
-        Command::Define(_) | Command::Number(_) | Command::SetTransaction(..) => {
-            unreachable!("the model has neither definitions nor transactions")
-        }
-        Command::SetBucket(_) | Command::SetEviction(_) => unreachable!("the model has no bucket"),
-        Command::DeleteRecords(_) | Command::ForgetSwap => unreachable!("the model only trims"),
-        Command::Access(_) => unreachable!("the model has neither rules nor users"),
-        Command::SetBaselines(_) => unreachable!("the model has no size limits"),
-        Command::Use(_) => {
-            unreachable!("the model has no stored batches")
-        }
         Command::Delete => drop(model.remove(&id)),
-        Command::SetCursor(cursor) => log.cursor = Some(cursor.offset.0),
-        Command::DeleteCursor(_) => log.cursor = None,
-        Command::SetGroup(_, state) => log.group = state.as_deref().map(Vec::from),
-        Command::Stage(_) | Command::Publish(_) | Command::Replace(_) | Command::AppendPack(..) => {
-            unreachable!("these histories restore no topic")
-        }
+        Command::Edit(Edit::SetCursor(_, cursor)) => log.cursor = Some(cursor.offset.0),
+        Command::Edit(Edit::DeleteCursor(..)) => log.cursor = None,
+        Command::Edit(Edit::SetGroup(_, state)) => log.group = state.as_deref().map(Vec::from),
+        other => unreachable!("the model has no {other:?}"),
     }
 }

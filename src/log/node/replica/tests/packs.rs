@@ -10,10 +10,11 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, apply_all, follow, for_each_end, n_entries, receive, seeds};
 use super::random::Random;
 use crate::log::Origin;
+use crate::log::for_tests::verify_on;
 use crate::log::node::replica::{Checkpoint, Command, Extent, LogCopy, Replica};
 use crate::log::{
     Header, LogError, LogId, LogName, LogSettings, NewRecord, Offset, PackOptions, PackStatus,
-    Packed, Verdict, verify_on,
+    Packed, Verdict,
 };
 
 pub(super) const LOG: LogId = LogId(7);

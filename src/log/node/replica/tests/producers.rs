@@ -9,6 +9,7 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, IDS, apply_all, follow, for_each_end, n_entries};
 use super::random::Random;
 use super::snapshots;
+use crate::log::Edit;
 use crate::log::base::format::producer::ProducerStamp;
 use crate::log::base::simulated::disk_call::Call;
 use crate::log::log::producers::{Claim, Content, Decision, IDLE_TIME, KEY_EPOCH, ProducerTable};
@@ -231,7 +232,10 @@ fn a_snapshot_brings_the_table_of_a_log_that_was_emptied_during_the_copy() {
 #[cfg(feature = "program")]
 fn the_table_of_a_node_that_evicts_survives_a_power_cut() {
     let mut history = with_keys(2);
-    history.push_unmodelled(vec![(LogId::default(), Command::SetBucket(super::bucket::state()))]);
+    history.push_unmodelled(vec![(
+        LogId::default(),
+        Command::Edit(Edit::SetBucket(super::bucket::state())),
+    )]);
     history.push_unmodelled(vec![(LOG, Command::Trim(Offset(2)))]);
     let disk = MemoryDisk::new(true);
     let replica = create(&disk, config(NO_SCAN));

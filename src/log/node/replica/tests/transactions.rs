@@ -9,13 +9,15 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, apply_all, for_each_end, n_entries, receive};
 use super::random::Random;
 use super::snapshots::copy;
+use crate::log::Edit;
 use crate::log::Origin;
+use crate::log::for_tests::verify_on;
 use crate::log::fs::FileSystem;
 use crate::log::node::replica::{Checkpoint, Command, EntryKind, Extent, Replica, WalEntry};
 use crate::log::node::wal::EntryId;
 use crate::log::single::transactions::TransactionOutcome::{self, Abort, Commit};
 use crate::log::single::transactions::{NumberEdit, Outcomes};
-use crate::log::{LogError, LogId, LogName, NewRecord, Offset, PackOptions, Verdict, verify_on};
+use crate::log::{LogError, LogId, LogName, NewRecord, Offset, PackOptions, Verdict};
 
 const LOG: LogId = LogId(7);
 
@@ -74,14 +76,20 @@ impl Script {
         let end = self.records.len() as u64;
         self.numbers.push((end, None));
         let number = self.numbers.len() as u64;
-        self.push(Command::Number(NumberEdit::Join { number, end: Offset(end) }));
+        self.push(Command::Edit(Edit::Number(
+            LogName::default(),
+            NumberEdit::Join { number, end: Offset(end) },
+        )));
         self.append(number);
         number
     }
 
     fn end(&mut self, number: u64, outcome: TransactionOutcome) -> usize {
         self.numbers[number as usize - 1].1 = Some(outcome);
-        self.push(Command::Number(NumberEdit::Close { number, outcome }))
+        self.push(Command::Edit(Edit::Number(
+            LogName::default(),
+            NumberEdit::Close { number, outcome },
+        )))
     }
 
     fn run(&mut self, outcome: TransactionOutcome) -> usize {
@@ -141,8 +149,8 @@ fn read(replica: &Replica) -> Vec<u64> {
     let Some(log) = replica.log(LOG) else { return Vec::new() };
     let scan = replica.with_log(&log, |open| {
         let open = open.committed();
-        assert_eq!(open.next_offset(), log.stable_offset().max(open.lowest_offset()));
-        open.scan(open.lowest_offset())
+        assert_eq!(open.stable_offset(), log.stable_offset().max(open.first_readable()));
+        open.scan(open.first_readable())
     });
     let mut scan = scan.unwrap();
     let mut offsets = Vec::new();
@@ -249,7 +257,10 @@ fn a_commit_and_its_cursor_become_visible_together() {
     let mut script = Script::new();
     let number = script.begin();
     let replica = script.node(&MemoryDisk::new(true), script.len());
-    let close = Command::Number(NumberEdit::Close { number, outcome: Commit });
+    let close = Command::Edit(Edit::Number(
+        LogName::default(),
+        NumberEdit::Close { number, outcome: Commit },
+    ));
     script.history.push_unmodelled(vec![(LOG, close), set_cursor(LogId::default(), 0)]);
     let id = EntryId { index: n_entries(&replica) as u64, term: 1 };
     receive(&replica, &script.history).and_then(|()| replica.wal().commit(id.index)).unwrap();

@@ -32,7 +32,7 @@ fn verify_finds_what_is_wrong_with_a_members_entries() {
         report.findings.iter().map(|finding| finding.kind.as_str()).collect()
     };
     assert_eq!(findings(), [""; 0]);
-    crate::log::plan_repair(&path).expect_err("a member is replaced, not repaired");
+    crate::log::for_tests::plan_repair(&path).expect_err("a member is replaced, not repaired");
     // A journal that has forgotten entry 10, and no watermark that says so.
     let raft = path.join("raft");
     fs::remove_file(raft.join("durable")).expect("a watermark");
