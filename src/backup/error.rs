@@ -214,6 +214,8 @@ pub(crate) struct SourceError {
     pub(crate) code: StableCode,
     pub(crate) message: String,
     pub(crate) hint: Option<String>,
+    /// The name of what the error is about.
+    pub(crate) resource: Option<Box<str>>,
     /// The values in the message, for programs.
     pub(crate) fields: Map<String, Value>,
 }

@@ -35,7 +35,7 @@ type Stream = TokioIo<Box<dyn Transport>>;
 pub(crate) struct HttpError {
     pub(crate) cause: String,
     /// Whether another attempt may succeed.
-    pub(super) is_transient: bool,
+    pub(crate) is_transient: bool,
 }
 
 pub(crate) struct HttpServer {

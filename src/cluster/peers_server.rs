@@ -19,6 +19,7 @@ use super::requests::forwarded;
 use super::requests::peer_copy::record_lost;
 use super::runtime::machine::{now_us, spawn_blocking};
 use crate::cluster::requests::{bucket, truncation};
+use crate::error::StableCode;
 use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
 use crate::log::{FrameForm, Log, LogError, LogId, LogName, Offset};
 use crate::service::{Record, ServiceError};
@@ -370,10 +371,13 @@ impl Peers for PeersService {
         let (lowest, rejection) =
             match truncation::truncate_as_leader(&self.state, member, log, Offset(offset)).await {
                 Ok(lowest) => (lowest, None),
-                Err(error) if matches!(error.cause(), Some(LogError::Catalog(_))) => {
-                    (Offset(0), Some(to_rejection(&error)))
+                // These are about this node, so the follower's client has to try again at the next leader.
+                Err(error)
+                    if matches!(error.code, StableCode::Closed | StableCode::TakesNoPart) =>
+                {
+                    return Err(Status::unavailable(error.to_string()));
                 }
-                Err(error) => return Err(Status::unavailable(error.to_string())),
+                Err(error) => (Offset(0), Some(to_rejection(&error))),
             };
         Ok(Response::new(peers::TruncateResponse { lowest_offset: lowest.0, rejection }))
     }

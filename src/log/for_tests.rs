@@ -11,7 +11,6 @@ use super::checking::dump_blocks::dump_blocks_of;
 use super::checking::repair::plan_in;
 use super::{LogError, Offset};
 
-pub use super::base::format::record::TYPE_LOST;
 pub use super::base::system::fs;
 pub use super::base::types::DEFAULT_MAX_RECORD_BYTES;
 pub use super::catalog::{GroupReset, GroupStatus, ResetOptions, ResetTo};

@@ -1,6 +1,8 @@
 //! Authentication, authorization and TLS: who is calling, and what they may do.
 //!
-//! [`Guard`] makes every decision. HTTP and gRPC pass it the caller's credentials and the action that the caller wants,
+//! A program that uses the client needs only [`ClientTls`]. The rest is private, and serves the server.
+//!
+//! `Guard` makes every decision. HTTP and gRPC pass it the caller's credentials and the action that the caller wants,
 //! and get back a subject or a rejection. Below it, `token` verifies bearer tokens, `users` verifies passwords, and
 //! `acl` evaluates the ACL. [`tls`] does handshakes and reads the subject of verified certificates. Keys, certificates,
 //! users and policies are reloaded when their files change.

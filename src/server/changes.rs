@@ -19,7 +19,7 @@ use crate::service::{LogRegistry, ServiceError};
 pub(super) const CURSORS: Need = Need::InFile(Action::Consume);
 
 /// What it takes to set or release a hold.
-const HOLDS: Need = Need::InFile(Action::Admin);
+pub(super) const HOLDS: Need = Need::InFile(Action::Admin);
 
 /// Why a change wasn't made.
 #[derive(Debug, thiserror::Error)]
@@ -170,11 +170,15 @@ impl Changes<'_> {
         topic: &LogName,
         options: ResetOptions,
     ) -> Changed<GroupReset> {
-        self.caller.require_group(group, Need::UseGroup)?;
-        self.caller.require(topic, Need::Read)?;
+        self.require_reset(group, topic)?;
         self.require_plain_cursors(group, |log| topic.covers(log)).await?;
         let reset = self.logs.set()?.reset_group(group, topic, options);
         Ok(self.actor.record_reset(group, topic, options, reset).await?)
+    }
+
+    pub(super) fn require_reset(&self, group: &str, topic: &LogName) -> Changed<()> {
+        self.caller.require_group(group, Need::UseGroup)?;
+        Ok(self.caller.require(topic, Need::Read)?)
     }
 
     /// `force` also removes the group's members.

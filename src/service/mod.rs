@@ -1,7 +1,9 @@
 //! A commit log with an async interface. The servers call it, and know nothing of files.
 //!
-//! [`Logs`] has all logs of a server, with their cursors, and a [`LogHandle`] is one of them. Both serve two backends:
-//! the directory of a standalone server, which [`LocalLogSet`] starts, and a node of a cluster.
+//! A program that uses the client needs only the types of records here. The rest is private.
+//!
+//! `Logs` has all logs of a server, with their cursors, and a `LogHandle` is one of them. Both serve two backends:
+//! the directory of a standalone server, which `LocalLogSet` starts, and a node of a cluster.
 //!
 //! Invariants
 //! - An acknowledgement means that the batch has the durability that it names. An error before the batch reaches the

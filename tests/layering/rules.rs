@@ -130,7 +130,9 @@ pub(crate) fn upward_imports(source: &Source) -> Vec<String> {
     let mut violations = Vec::new();
     for at in 0..source.tokens.len() {
         for target in targets(source, at) {
+            let is_for_a_test = target == "testing" && source.is_test(at);
             if ![layer, "error", "locks", "platform"].contains(&target)
+                && !is_for_a_test
                 && !allowed.contains(&target)
             {
                 violations.push(format!("{}: {layer} must not use {target}", source.place(at)));

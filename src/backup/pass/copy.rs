@@ -62,11 +62,7 @@ impl BackupPass<'_> {
             return self.keep_lost_log(log, outcome);
         }
 
-        // The first pass opens a packed log even if it has no new records. Its copy may still have to be packed, and
-        // the copy of a compacted log may lack its producer table.
-        let is_packed =
-            log.entry.settings.compact || self.own(self.backup.is_compressed(&log.entry))?;
-        let is_current = log.is_current() && !(is_first && is_packed);
+        let is_current = log.is_current() && !(is_first && self.may_be_unfinished(&log)?);
         let Checked { entry, bounds, copied, compared, set_aside, may_prune, .. } = log;
         let had_records = copied.as_ref().is_some_and(|it| !it.is_empty());
         let is_uncompared =
@@ -105,7 +101,7 @@ impl BackupPass<'_> {
                 let result = caught_up.and_then(|CaughtUp { bounds, has_passed_files }| {
                     let prunes = may_prune && !has_passed_files && self.may_prune(&copy, &bounds);
                     self.settle_start(&entry, &mut copy, &bounds, prunes, &mut finished)?;
-                    self.copy_producers(&entry, &mut copy, had_records)?;
+                    self.copy_producers(&entry, &mut copy)?;
                     // Only compaction has to wait for the new catalog, which is written after all logs.
                     let waits = copy.has_transactions();
                     self.pack(&entry, &mut copy, prunes && !waits, is_first)?;
@@ -161,14 +157,18 @@ impl BackupPass<'_> {
         Ok(())
     }
 
-    /// Copies the producer table of a log that may have producers. A restored server needs it to recognize retries.
-    fn copy_producers(
-        &self,
-        log: &LogEntry,
-        copy: &mut LogCopy,
-        had_records: bool,
-    ) -> Result<(), BackupError> {
-        if !self.own(copy.prepare_for_producers(had_records))? {
+    /// Whether the first pass opens a log even if it has no new records. The copy of a packed log may still have to be
+    /// packed. That of a compacted log may lack its producer table, and so may that of a log whose records are all gone.
+    fn may_be_unfinished(&self, log: &Checked) -> Result<bool, BackupError> {
+        let is_emptied = log.bounds.offsets.is_empty() && log.bounds.offsets.end > Offset(0);
+        Ok(is_emptied
+            || log.entry.settings.compact
+            || self.own(self.backup.is_compressed(&log.entry))?)
+    }
+
+    /// Copies the producer table of a log, if it has one. A restored server needs it to recognize retries.
+    fn copy_producers(&self, log: &LogEntry, copy: &mut LogCopy) -> Result<(), BackupError> {
+        if !self.own(copy.prepare_for_producers())? {
             return Ok(());
         }
         let table = match self.source.saved_producers(log, copy.offsets().end) {

@@ -22,6 +22,7 @@ fn of_source(error: LogError) -> BackupError {
         code: error.stable_code(),
         message: error.to_string(),
         hint: None,
+        resource: None,
         fields: Default::default(),
     }))
 }

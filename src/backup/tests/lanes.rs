@@ -12,7 +12,7 @@ use super::time::as_of;
 use super::{BACKUP, content, grow, is_marked, pass, with_options};
 use crate::backup::{BackupError, BackupPass, Options, Outcome, Session, Stop};
 use crate::locks::{Condvar, Mutex};
-use crate::log::copies::backup::test_source::TestSource;
+use crate::log::copies::backup::testing::TestSource;
 use crate::log::copies::backup::{BackupDir, LogCopy};
 use crate::log::fs::OsFileSystem;
 use crate::log::{CatalogReader, Frames, LogEntry, LogName, Numbers, ONLY_GAPS, Offset};

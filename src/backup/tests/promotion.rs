@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{BACKUP, is_marked, pass};
-use crate::log::copies::backup::test_source::{TestSource, describe};
+use crate::log::copies::backup::testing::{TestSource, describe};
 use crate::log::copies::promotion::Gaps;
 use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::{

@@ -8,7 +8,7 @@ use super::caller::{Directory, Silent};
 use super::{BACKUP, MemoryDisk, pass};
 use crate::backup::{BackupError, BackupPass, Options, Outcome, Session, Stop};
 use crate::log::copies::backup::BackupDir;
-use crate::log::copies::backup::test_source::{TestSource, describe};
+use crate::log::copies::backup::testing::{TestSource, describe};
 use crate::log::{CatalogReader, LogEntry, Offset};
 
 /// Makes a first backup, and returns its disk and its failures. `change` runs before each read of the records of `log`,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{BACKUP, End, MemoryDisk, Random, pass};
 use crate::log::copies::backup::BackupDir;
-use crate::log::copies::backup::test_source::TestSource;
+use crate::log::copies::backup::testing::TestSource;
 use crate::log::{CatalogReader, LogEntry, LogError, LogId, LogName, Offset};
 
 /// The copies of the topic `in`: the end and the number of cursors of each partition.

@@ -9,7 +9,7 @@ use super::{BACKUP, MemoryDisk, pass, with_options};
 use crate::backup::{BackupPass, Options, Outcome, Session, Stop};
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::as_of::AsOf;
-use crate::log::copies::backup::test_source::TestSource;
+use crate::log::copies::backup::testing::TestSource;
 use crate::log::{CatalogReader, LogEntry, LogName, Offset};
 use crate::text::time::now_us;
 

@@ -10,7 +10,7 @@ use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{BACKUP, Options, pass, with_options, with_pass};
 use crate::backup::{BackupError, BackupPass, Outcome};
-use crate::log::copies::backup::test_source::{TestSource, describe};
+use crate::log::copies::backup::testing::{TestSource, describe};
 use crate::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, StorageFile};
 use crate::log::{CatalogReader, LogError, LogName, Offset};
 

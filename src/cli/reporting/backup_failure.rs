@@ -37,7 +37,7 @@ impl From<&BackupError> for Failure {
 /// A failure of a `Target` passes through the engine as the error of its source.
 impl From<Failure> for BackupError {
     fn from(failure: Failure) -> BackupError {
-        let Failure { exit, code, message, hint, fields } = failure;
+        let Failure { exit, code, message, hint, resource, fields } = failure;
         let class = match exit {
             Exit::Done | Exit::Failed | Exit::NeedsRecovery => ErrorClass::Failed,
             Exit::Usage => ErrorClass::Usage,
@@ -49,13 +49,15 @@ impl From<Failure> for BackupError {
                 ErrorClass::Interrupted
             }
         };
-        BackupError::Source(Box::new(SourceError { class, code, message, hint, fields }))
+        BackupError::Source(Box::new(SourceError { class, code, message, hint, resource, fields }))
     }
 }
 
 fn with_fields(failure: Failure, error: &BackupError) -> Failure {
     match error {
-        BackupError::Source(error) => Failure { fields: error.fields.clone(), ..failure },
+        BackupError::Source(error) => {
+            Failure { resource: error.resource.clone(), fields: error.fields.clone(), ..failure }
+        }
         BackupError::Destination { error, .. } => {
             Failure { fields: Failure::from(&**error).fields, ..failure }
         }

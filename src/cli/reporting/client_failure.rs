@@ -55,6 +55,7 @@ impl From<&ClientError> for Failure {
 fn from_refusal(refusal: &Refusal) -> Failure {
     let Refusal { message, numbers, resource, .. } = refusal;
     let mut failure = Failure::new(refusal.stable_code(), message.clone());
+    failure.resource = resource.as_deref().map(Into::into);
     failure.fields.extend(numbers.iter().map(|(name, number)| (name.clone(), (*number).into())));
     let own_hint = Some(hint_with_flags(&refusal.hint).to_owned()).filter(|hint| !hint.is_empty());
     failure.hint = hint_by_code(&failure.code, resource.as_deref(), &failure.fields).or(own_hint);

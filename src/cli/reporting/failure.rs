@@ -22,6 +22,9 @@ pub(crate) struct Failure {
     pub(crate) code: StableCode,
     pub(crate) message: String,
     pub(crate) hint: Option<String>,
+    /// The name of the log, topic, cursor or group that the error is about.
+    #[serde(skip)]
+    pub(crate) resource: Option<Box<str>>,
     #[serde(flatten)]
     pub(crate) fields: Map<String, Value>,
 }
@@ -41,7 +44,14 @@ impl Failure {
     /// A failure with the exit code of its class.
     pub(crate) fn new(code: StableCode, message: impl Into<String>) -> Failure {
         let exit = code.row().class.into();
-        Failure { exit, code, message: message.into(), hint: None, fields: Map::new() }
+        Failure {
+            exit,
+            code,
+            message: message.into(),
+            hint: None,
+            resource: None,
+            fields: Map::new(),
+        }
     }
 
     /// Replaces the exit code, where the circumstances put an error into another class than its code has.

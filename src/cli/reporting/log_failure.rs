@@ -19,7 +19,14 @@ impl From<&LogError> for Failure {
         let code = error.stable_code();
         let fields = fields(error);
         let hint = hint(error).or_else(|| hint_by_code(&code, error.resource(), &fields));
-        Failure { exit: error.class().into(), code, message: error.to_string(), hint, fields }
+        Failure {
+            exit: error.class().into(),
+            code,
+            message: error.to_string(),
+            hint,
+            resource: error.resource().map(Into::into),
+            fields,
+        }
     }
 }
 
@@ -65,7 +72,15 @@ pub(crate) fn hint_by_code(
                     .into(),
             })
         }
-        _ => Some(fill_name(code.row().command_hint?, resource.unwrap_or("NAME"))),
+        _ => {
+            let hint = code.row().command_hint?;
+            // Without the name, the server's own hint is better than a command that can't be run.
+            if hint.contains("NAME") {
+                Some(fill_name(hint, resource?))
+            } else {
+                Some(hint.to_owned())
+            }
+        }
     }
 }
 

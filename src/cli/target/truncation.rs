@@ -12,7 +12,7 @@ use crate::cli::reporting::recovery_notes;
 use crate::log::node::replica::Ballast;
 use crate::log::{
     Eviction, Log, LogConfig, LogEntry, LogError, LogName, Offset, RemovalFacts, RemovalKind,
-    RemovalObstacle, RemovalPlan, SegmentInfo, SegmentSize, counted_for_hold,
+    RemovalPlan, SegmentInfo, SegmentSize, counted_for_hold,
 };
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::remedy::warn_of_lost_start;
@@ -139,8 +139,13 @@ impl Target {
                 let reader = dir.reader(log)?;
                 let entry = dir.entry(&log.name)?;
                 let segments = reader.segments();
-                let plan =
-                    request.plan(&entry, &segments, || Ok(reader.segment_sizes()), context)?;
+                let plan = request.plan(
+                    &entry,
+                    &segments,
+                    offsets.end,
+                    || Ok(reader.segment_sizes()),
+                    context,
+                )?;
                 Ok(Removal::of(&entry, &segments, plan.eviction, plan.first_local))
             }
             #[cfg(feature = "program")]
@@ -176,10 +181,10 @@ impl Truncation {
         &self,
         entry: &'a LogEntry,
         segments: &[SegmentInfo],
+        append_offset: Offset,
         sizes: impl FnOnce() -> Result<Vec<SegmentSize>, LogError>,
         context: &Context,
     ) -> Result<RemovalPlan<'a>, LogError> {
-        let append_offset = segments.last().map_or(Offset(0), |last| last.next_offset);
         let facts = RemovalFacts {
             entry,
             segments: &counted_for_hold(segments.to_vec(), self.hold_bytes, sizes)?,
@@ -190,18 +195,19 @@ impl Truncation {
         };
         let plan = facts.plan(RemovalKind::Truncation, self.before)?;
 
-        match (plan.overtaken_hold, plan.obstacle) {
+        match (plan.overtaken_hold, plan.held_from) {
             (Some(hold), _) => tracing::warn!(
                 "a cursor holds {} from offset {hold} on, but is more than --hold-bytes behind: this truncation \
                  includes records that it hasn't read",
                 entry.name
             ),
-            (None, Some(RemovalObstacle::Cursor(hold))) => context.note(&format!(
+            (None, Some(hold)) => context.note(&format!(
                 "a cursor holds the records from offset {hold} on; `proglog cursors list` shows it"
             )),
             (None, _) => {}
         }
-        if let Some(RemovalObstacle::Transaction(stable)) = plan.obstacle {
+        let stable = facts.stable_offset;
+        if stable < self.before {
             context.note(&format!(
                 "an open transaction holds the records from offset {stable} on; `proglog transactions list` shows it"
             ));
@@ -229,7 +235,13 @@ impl Truncation {
 
         let segments = log.segments();
         let trimmed = dir.entry(name).and_then(|entry| {
-            let plan = self.plan(&entry, &segments, || Ok(log.segment_sizes()), context)?;
+            let plan = self.plan(
+                &entry,
+                &segments,
+                log.append_offset(),
+                || Ok(log.segment_sizes()),
+                context,
+            )?;
             if let Some(change) = plan.eviction_change() {
                 let file = &dir.catalog()?.file;
                 Ballast::of_catalog(file).retry_keeping(0, || file.change(change.clone()))?;

@@ -304,7 +304,7 @@ impl RetainedLog for NodeLog<'_> {
         let member = self.table.member.clone();
         let lowest =
             self.table.wait_for(async move { member.truncate_before(log, offset, false).await });
-        // An error without a cause comes from another node, so this one no longer leads.
+        // An error without a cause means that the outcome is unknown, as after a change of the leader.
         lowest.map_err(|error| error.cause().cloned().unwrap_or(LogError::NoLeader))
     }
 }

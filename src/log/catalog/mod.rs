@@ -81,7 +81,7 @@ pub use group_status::{GroupReset, GroupStatus, ResetOptions, ResetTo};
 pub(crate) use hold::{DEFAULT_HOLD_BYTES, counted_for_hold, held_before};
 pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
 pub(crate) use release::Release;
-pub(crate) use removal::{RemovalFacts, RemovalKind, RemovalObstacle, RemovalPlan};
+pub(crate) use removal::{RemovalFacts, RemovalKind, RemovalPlan};
 pub use settings::LogSettings;
 pub(crate) use settings::{SettingKey, SettingsChange, max_segment_bytes};
 pub use state::Catalog;

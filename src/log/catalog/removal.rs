@@ -58,17 +58,10 @@ pub(crate) struct RemovalPlan<'a> {
     pub(crate) before: Offset,
     /// The first offset on the disk afterwards.
     pub(crate) first_local: Offset,
-    /// What keeps the removal from reaching the requested offset.
-    pub(crate) obstacle: Option<RemovalObstacle>,
+    /// The offset of a holding cursor that keeps the removal from going further.
+    pub(crate) held_from: Option<Offset>,
     /// The offset of a holding cursor that loses unread records, because it is too far behind.
     pub(crate) overtaken_hold: Option<Offset>,
-}
-
-/// What holds the records from this offset on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RemovalObstacle {
-    Cursor(Offset),
-    Transaction(Offset),
 }
 
 impl<'a> RemovalFacts<'a, '_> {
@@ -94,10 +87,6 @@ impl<'a> RemovalFacts<'a, '_> {
         let hold = if is_eviction { None } else { entry.hold() };
         let unheld = held_before(self.segments, stable, hold, self.hold_bytes);
         let unheld_end = self.end_of_segments(unheld);
-        let obstacle = match hold {
-            Some(hold) if unheld < stable => Some(RemovalObstacle::Cursor(hold)),
-            _ => (stable < requested).then_some(RemovalObstacle::Transaction(stable)),
-        };
 
         // A deletion stops exactly at a cursor, unless whole segments beyond that exceed the limit of a hold.
         let (deleted_to, before) = if let RemovalKind::Deletion { needs_space } = kind {
@@ -133,7 +122,7 @@ impl<'a> RemovalFacts<'a, '_> {
             eviction,
             before,
             first_local,
-            obstacle,
+            held_from: hold.filter(|_| unheld < stable),
             overtaken_hold: hold.filter(|hold| unheld_end.is_some_and(|end| end > *hold)),
         })
     }

@@ -27,7 +27,7 @@ pub(crate) mod set_aside;
 mod shared_mark;
 pub(crate) mod source_starts;
 #[cfg(test)]
-pub(crate) mod test_source;
+pub(crate) mod testing;
 mod unfinished;
 
 use std::collections::BTreeSet;

@@ -47,14 +47,6 @@ fn plain_bytes(bytes: &[u8]) -> u64 {
     each_frame(bytes).map(of_frame).sum()
 }
 
-/// Whether a verified frame belongs to the batch of an idempotent producer.
-fn has_producer(frame: &[u8]) -> bool {
-    match StoredFrame::decode_verified(frame) {
-        Some(stored) => stored.batch.producer.is_some(),
-        None => frame::decode_with(frame, true).is_ok_and(|record| record.producer().is_some()),
-    }
-}
-
 impl Frames {
     /// The number of records in verified frames that were requested from `start` on.
     pub(crate) fn n_records(&self, start: Offset) -> u64 {
@@ -145,8 +137,6 @@ pub(in crate::log) struct Receiver {
     pub(in crate::log) is_standalone: bool,
     /// Foreign frames are verified, and their packs are read back and decoded before the log gets them.
     pub(in crate::log) source: FrameSource,
-    /// Whether any of the frames that it has received has a producer.
-    has_producers: bool,
 }
 
 impl Receiver {
@@ -161,7 +151,6 @@ impl Receiver {
             layout: PackLayout::default(),
             is_standalone: false,
             source: FrameSource::Foreign,
-            has_producers: false,
         }
     }
 
@@ -235,7 +224,6 @@ impl Receiver {
             "the copy would hide what its source has compacted"
         );
         self.pack = Some(pack);
-        self.has_producers = self.has_producers || each_frame(&frames.bytes).any(has_producer);
         Ok(())
     }
 
@@ -243,7 +231,6 @@ impl Receiver {
         self.end_pack()?;
         let mut batch = ReceivedBatch::copied(&frames.bytes, None, self.source)?;
         batch.is_standalone = self.is_standalone;
-        self.has_producers |= batch.has_producers;
         let active = |log: &Log| log.view().segments().last().map(|active| active.base);
         let before = active(&self.log);
         if frames.starts_segment {
@@ -261,14 +248,10 @@ impl Receiver {
         Ok(())
     }
 
-    /// Ends the open pack, and returns whether the copy needs the producer table of its source. `has_begun_late` says
-    /// that the copy has just begun after records that its source had removed.
-    pub(in crate::log) fn prepare_for_producers(
-        &mut self,
-        has_begun_late: bool,
-    ) -> Result<bool, LogError> {
+    /// Ends the open pack, and returns whether the copy needs the producer table of its source.
+    pub(in crate::log) fn prepare_for_producers(&mut self) -> Result<bool, LogError> {
         self.end_pack()?;
-        transfer::is_needed(&self.log, self.has_producers || has_begun_late)
+        transfer::is_needed(&self.log)
     }
 
     /// Saves the producer table of the source, after the last frames.

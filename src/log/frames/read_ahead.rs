@@ -205,7 +205,7 @@ mod tests {
     use super::*;
     use crate::log::base::format::frame::{self, Stamp};
     use crate::log::base::format::record::NewRecord;
-    use crate::log::base::system::fs::{Access, FileSystem, OsFileSystem, file_of};
+    use crate::log::base::system::fs::{Access, FileSystem, OsFileSystem, testing::file_of};
     use crate::log::base::types::Offset;
 
     /// Starts read-ahead even if all CPUs are busy.

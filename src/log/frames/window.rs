@@ -204,7 +204,7 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::base::system::fs::file_of;
+    use crate::log::base::system::fs::testing::file_of;
 
     #[test]
     fn a_checked_frame_is_known_by_its_position_and_length() {

@@ -130,7 +130,7 @@ impl CatalogReader {
     /// Opens a log for reading.
     ///
     /// # Errors
-    /// The errors of [`CatalogReader::locate`] and [`LogReader::open`].
+    /// `LogMissing` if the log's directory or its segments are gone, and the errors of [`LogReader::open`].
     pub fn read(&self, log: &LogEntry) -> Result<LogReader, LogError> {
         let dir = existing_dir(&self.file.folder, log)?;
         LogReader::open_in(&LogDir::open(dir.fs, &dir.path)?, Some(&self.shared))

@@ -269,7 +269,8 @@ mod tests {
 
     #[test]
     fn a_batch_is_stored_across_two_mappings() {
-        let index = MappedIndex::new(fs::file_of(&[]), Access::ReadWrite, 2 * CHUNK_ENTRIES);
+        let index =
+            MappedIndex::new(fs::testing::file_of(&[]), Access::ReadWrite, 2 * CHUNK_ENTRIES);
         let numbers = CHUNK_ENTRIES - 2..CHUNK_ENTRIES + 3;
         let entry = |number: u64| Entry {
             relative: RelativeOffset(number as u32),
@@ -287,7 +288,8 @@ mod tests {
     #[test]
     fn entries_beyond_the_quota_of_mappings_are_stored_and_loaded_all_the_same() {
         static ONE_MAPPING: Quota = Quota::new(1);
-        let index = MappedIndex::new(fs::file_of(&[]), Access::ReadWrite, 2 * CHUNK_ENTRIES);
+        let index =
+            MappedIndex::new(fs::testing::file_of(&[]), Access::ReadWrite, 2 * CHUNK_ENTRIES);
         let index = MappedIndex { mappings: ONE_MAPPING.share(), ..index };
         let numbers = CHUNK_ENTRIES - 2..CHUNK_ENTRIES + 2;
         let entries = Vec::from_iter(numbers.clone().map(|number| {

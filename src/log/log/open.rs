@@ -42,7 +42,7 @@ enum Names {
 impl Log {
     /// Opens the log in `dir` and recovers it. Creates the directory if it's missing.
     ///
-    /// A damaged log opens for reading only: appends are rejected, and [`Log::refusal`] and [`Log::recovery`] describe
+    /// A damaged log opens for reading only: appends are rejected, and [`Log::recovery`] describes
     /// the damage. For a named log, the directory's catalog is read, too: it says which transactions are open.
     ///
     /// # Errors

@@ -172,7 +172,7 @@ mod tests {
     fn all_logs_together_reserve_no_more_than_the_quota() {
         const LIMIT: u64 = 8 << 20;
         static QUOTA: Quota = Quota::new(LIMIT);
-        let store = fs::file_of(&[]);
+        let store = fs::testing::file_of(&[]);
         // A system that can't reserve blocks, such as macOS, needs no quota.
         if store.reserve_ahead(1).is_err() {
             return;

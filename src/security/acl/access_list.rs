@@ -195,14 +195,17 @@ mod tests {
         fs::write(&policy, "p, bob, *, produce\n").expect("written");
         assert_eq!(list.reload_if_changed(), Reload::Reloaded);
         assert!(!allows(&list, "root") && allows(&list, "bob"));
-        for broken in ["p, eve, *, prodce\n", "p, eve\n", "\u{0}", "g, eve, admins"] {
+        for broken in ["p, eve, *, prodce\n", "p, eve\n", "\u{1}", "g, eve, admins"] {
             fs::write(&policy, format!("p, root, *, produce\n{broken}")).expect("written");
             let Reload::Refused(reason) = list.reload_if_changed() else { panic!("{broken}") };
             assert!(reason.contains("policy.csv:2: "), "{reason}");
             assert!(!allows(&list, "root") && allows(&list, "bob"), "{broken}");
         }
-        fs::write(&policy, b"p, \xff, *, produce").expect("written");
-        assert!(matches!(list.reload_if_changed(), Reload::Refused(_)));
+        for no_text in [b"p, \xff, *, produce", b"p, \0, *, produce"] {
+            fs::write(&policy, no_text).expect("written");
+            let Reload::Refused(reason) = list.reload_if_changed() else { panic!("{no_text:?}") };
+            assert!(reason.contains("line 1 is not text"), "{reason}");
+        }
         fs::remove_file(&policy).expect("removed");
         assert!(matches!(list.reload_if_changed(), Reload::Refused(_)));
         assert!(allows(&list, "bob"));

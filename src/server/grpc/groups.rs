@@ -63,6 +63,7 @@ pub(super) async fn reset(
         Some(To::Offset(offset)) => ResetTo::Offset(Offset(offset)),
         Some(To::Shift(n_offsets)) => ResetTo::Shift(n_offsets),
         Some(To::Start(false) | To::End(false)) | None => {
+            changes.require_reset(&group, &topic)?;
             let hint = "set one field of `to`, such as `start`, `end` or `timestamp_us`";
             return Err(with_code(&StableCode::BadGroup, "the reset has no target", hint));
         }

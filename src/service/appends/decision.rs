@@ -76,7 +76,7 @@ pub(crate) struct Append {
     pub(crate) record_limit: Option<u64>,
     /// Whether a record may name its own time, which the log keeps in a header if it has to raise the timestamp.
     pub(crate) has_times: bool,
-    /// Whether the records are a Kafka producer's. They keep their times also if the leader is older than 0.1.8.
+    /// Whether the records are a Kafka producer's. They keep their times also if they are forwarded one by one.
     pub(crate) is_from_kafka: bool,
 }
 

@@ -95,7 +95,7 @@ async fn recovery_shows_what_it_cut() {
     let (set, log, _) = start(dir.path());
     append(&log, &["one"]).await;
     set.close().await.expect("closed");
-    drop(log);
+    drop((set, log));
     let store = dir.path().join("0.store");
     let mut bytes = fs::read(&store).expect("a store");
     bytes.extend_from_slice(b"\0\0\0\0\0\0\0\x40torn");
@@ -112,7 +112,7 @@ async fn a_log_that_is_dropped_is_not_kept_by_its_metrics() {
     let dir = tempfile::tempdir().expect("a directory");
     let (set, log, metrics) = start(dir.path());
     set.close().await.expect("closed");
-    drop(log);
+    drop((set, log));
     let text = metrics.render(ExpositionFormat::Classic);
     assert!(!text.contains("proglog_next_offset"), "{text}");
     drop(start(dir.path()));

@@ -134,7 +134,9 @@ fn a_key_outlives_a_backup_and_a_restore() {
 fn a_log_without_producers_and_its_backup_get_no_table() {
     let place = Place::new();
     let server = place.serve_with(SHORT_SCAN);
-    fill(&place, "@default", &format!("--server {}", server.grpc));
+    for _ in 0..40 {
+        call(server.http, "POST /v1/records", &[], &"x".repeat(99), 201);
+    }
     server.stop(Signal::TERM);
     place.run("truncate --before 30").success();
     place.run("backup copy").success();

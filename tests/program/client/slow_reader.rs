@@ -58,7 +58,7 @@ async fn many_short_messages_wait_for_their_reader() {
     records.next_chunk().await.expect("a server").expect("a chunk");
     all_sent.notified().await;
     let behind_them = client.info(&[]).await.expect_err("no such method");
-    assert_eq!(behind_them.code(), "protocol", "{behind_them}");
+    assert_eq!(behind_them.code(), "upgrade_needed", "{behind_them}");
     for offset in 1..N_MESSAGES {
         let chunk = records.next_chunk().await.expect("the connection lasts").expect("a chunk");
         assert_eq!(chunk.records[0].offset, Offset(offset));

@@ -26,9 +26,9 @@ pub(crate) enum BatchError {
     /// The batch that begins at `first` was rejected, because no partition can be chosen for the record `at`.
     NotPlaced { first: InputLine, at: InputLine, failure: Box<Failure> },
     /// The log rejects all records from this line on, or can't be reached.
-    Rejected(InputLine, Failure),
+    Rejected(InputLine, Box<Failure>),
     /// The outcome is unknown: the records from this line on may have been appended.
-    Unknown(InputLine, Failure),
+    Unknown(InputLine, Box<Failure>),
     /// Some partitions of a topic, or all, haven't stored their parts of a batch.
     Partial(Box<PartialBatch>),
     /// The offsets can't be written to standard output.
@@ -50,9 +50,9 @@ impl BatchError {
         match RecordFault::of(&rejection) {
             Some(fault) => BatchError::Record(first, fault),
             None if rejection.code == StableCode::OutcomeUnknown => {
-                BatchError::Unknown(first, rejection)
+                BatchError::Unknown(first, Box::new(rejection))
             }
-            None => BatchError::Rejected(first, rejection),
+            None => BatchError::Rejected(first, Box::new(rejection)),
         }
     }
 }

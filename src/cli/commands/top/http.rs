@@ -280,12 +280,20 @@ impl Server {
     }
 
     async fn get(&self, path: &str) -> Result<HttpResponse, Failure> {
-        let mut request = self.http.request(path);
-        if let Some(token) = &self.token {
-            request = request.header(AUTHORIZATION, token.current().as_bytes());
-        }
+        let send = || {
+            let mut request = self.http.request(path);
+            if let Some(token) = &self.token {
+                request = request.header(AUTHORIZATION, token.current().as_bytes());
+            }
+            self.http.send(request)
+        };
         let failed = |error: HttpError| self.unreached(error.cause);
-        let response = self.http.send(request).await.map_err(failed)?;
+        let response = match send().await {
+            // The server may have closed the idle connection just now.
+            Err(error) if error.is_transient => send().await,
+            sent => sent,
+        };
+        let response = response.map_err(failed)?;
         let status = response.status();
         let body = read_body(response.into_body(), MAX_RESPONSE_BYTES).await.map_err(failed)?;
         Ok(HttpResponse { status, body })

@@ -5,7 +5,7 @@ use super::protobuf::bytes_field_len;
 use crate::log::base::types::{LogError, Offset, Position};
 
 /// The record type of ordinary data. The Go original's Raft log uses others.
-pub(crate) const TYPE_DATA: u32 = 0;
+pub const TYPE_DATA: u32 = 0;
 
 /// The type of the tombstones that `repair` writes in place of lost records, so that offsets stay dense.
 ///

@@ -16,11 +16,15 @@ pub(in crate::log) use whole::{copy, read_full, reserve, write_full, write_zeros
 
 pub use super::mmap::Mapping;
 
-/// A file with this content, for tests. Its name is removed already.
 #[cfg(test)]
-pub(in crate::log) fn file_of(bytes: &[u8]) -> std::sync::Arc<dyn StorageFile> {
-    let dir = tempfile::tempdir().expect("a directory");
-    let file = OsFileSystem.open(&dir.path().join("store"), Access::CreateNew).expect("a file");
-    write_full(&*file, bytes, 0).expect("written");
-    file
+pub(in crate::log) mod testing {
+    use super::*;
+
+    /// A file with this content. Its name is removed already.
+    pub(in crate::log) fn file_of(bytes: &[u8]) -> std::sync::Arc<dyn StorageFile> {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = OsFileSystem.open(&dir.path().join("store"), Access::CreateNew).expect("a file");
+        write_full(&*file, bytes, 0).expect("written");
+        file
+    }
 }

@@ -337,6 +337,12 @@ impl CatalogError {
             | CatalogError::TopicBusy { name }
             | CatalogError::TopicPaused { name }
             | CatalogError::TopicHasHole { name, .. }
+            | CatalogError::TopicReserved { name }
+            | CatalogError::BadTopicName { name, .. }
+            | CatalogError::NoSuchPartition { name, .. }
+            | CatalogError::PartitionerMismatch { name, .. }
+            | CatalogError::BeyondRetention { name, .. }
+            | CatalogError::LogMissing { name, .. }
             | CatalogError::NoSuchCursor { name }
             | CatalogError::CursorMismatch { name, .. }
             | CatalogError::NoSuchGroup { name }

@@ -70,8 +70,8 @@ pub enum CommitPolicy {
     /// The append. For a standalone log.
     #[default]
     OnAppend,
-    /// A call of [`Log::commit`](crate::log::Log::commit), for a consensus layer. Until then
-    /// [`Log::truncate_after`](crate::log::Log::truncate_after) may remove the newest records.
+    /// A call of `Log::commit`, for a cluster's node. Until then, the newest records may be removed again.
+    #[doc(hidden)]
     Explicit,
 }
 
@@ -82,7 +82,7 @@ pub struct LogConfig {
     /// Default 1 GiB, at least 1 KiB. A single larger batch still goes into one segment.
     pub segment_bytes: u64,
     /// The most bytes that value, key and headers of a record may have together. Default 4 MiB - 1
-    /// KiB, at most [`MAX_RECORD_BYTES_LIMIT`]. Limits appends only: longer records in the log can
+    /// KiB, at most 1 GiB - 1 KiB. Limits appends only: longer records in the log can
     /// be read.
     pub max_record_bytes: u64,
     /// When appends are synced. Default [`SyncPolicy::Always`].

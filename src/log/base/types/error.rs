@@ -321,7 +321,7 @@ pub enum LogError {
         /// The path of the file.
         path: PathBuf,
     },
-    /// [`Log::truncate_after`](crate::log::Log::truncate_after) was asked to remove committed records.
+    /// A cluster's node was asked to remove committed records.
     #[error(
         "the record at offset {offset} can't be truncated: all before offset {committed} are committed"
     )]

@@ -111,10 +111,9 @@ impl LogCopy {
     }
 
     /// Returns whether the copy needs the producer table of its source to recognize retries after a restore. To find
-    /// that out, it may end the open pack. `had_records` says whether the copy had any when it was opened.
-    pub(crate) fn prepare_for_producers(&mut self, had_records: bool) -> Result<bool, LogError> {
-        let has_begun_late = !had_records && self.offsets().start > Offset(0);
-        Ok(self.is_whole() && self.receiver.prepare_for_producers(has_begun_late)?)
+    /// that out, it may end the open pack.
+    pub(crate) fn prepare_for_producers(&mut self) -> Result<bool, LogError> {
+        Ok(self.is_whole() && self.receiver.prepare_for_producers()?)
     }
 
     /// Saves the producer table of the source, after the last frames.

@@ -202,7 +202,7 @@ mod tests {
     use super::*;
     use crate::log::base::format::frame::Stamp;
     use crate::log::base::format::record::NewRecord;
-    use crate::log::base::system::fs::file_of;
+    use crate::log::base::system::fs::testing::file_of;
 
     #[test]
     fn a_search_is_as_thorough_after_a_long_scan() {

@@ -29,14 +29,11 @@ pub(in crate::log) fn export(dir: &LogDir, view: &View) -> Result<Vec<u8>, LogEr
     }
 }
 
-/// Whether a copy should ask its source for the table. `may_have_producers` says that its newest frames have some, or
-/// that it lacks the source's oldest frames.
-///
-/// A table that fits is replaced only once it is far behind, so that a restored server has few frames to scan.
-pub(in crate::log) fn is_needed(copy: &Log, may_have_producers: bool) -> Result<bool, LogError> {
-    let Some(bytes) = SavedTable::read_bytes(copy.dir())? else {
-        return Ok(may_have_producers || copy.view().segments().compacted_to().0 > 0);
-    };
+/// Whether a copy should ask its source for the table. A copy without one always does, since a node saves its table only
+/// some time after the first producer. A table that fits is replaced only once it is far behind, so that a restored
+/// server has few frames to scan.
+pub(in crate::log) fn is_needed(copy: &Log) -> Result<bool, LogError> {
+    let Some(bytes) = SavedTable::read_bytes(copy.dir())? else { return Ok(true) };
     match SavedTable::decode(&bytes) {
         Some(saved) if fits(&saved, copy.view())? => {
             let behind = frame_bytes(copy, saved.end..copy.append_offset());

@@ -10,7 +10,7 @@ use crate::log::base::raft::{
     Boundary, CommittedFile, ControlLog, DurableFile, FreshStart, Identity, Journal, Pending,
     RaftDir, Vote, Watermark,
 };
-use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::dir::{Listing, LogDir};
 use crate::log::base::system::fs::{FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{CommitPolicy, EntryId, LogConfig, LogError, Offset, SyncPolicy};
@@ -209,7 +209,7 @@ impl MemberLog {
     pub(in crate::log) fn remove_empty_log(dir: &LogDir) -> Result<(), LogError> {
         let folder = LogsFolder::of(dir);
         let catalog_path = CatalogFile::new(folder.clone()).path();
-        let segments = dir.list()?.segments;
+        let Listing { segments, has_producers, .. } = dir.list()?;
         let mut is_used = false;
         for segment in segments.iter().filter(|segment| segment.has_store) {
             let path = dir.store_path(segment.base);
@@ -217,10 +217,13 @@ impl MemberLog {
             is_used |= dir.fs.identify(&path).map_err(failed)?.1 > 0;
         }
         let has_folder = folder.exists()?;
+        // An earlier attempt makes neither that folder nor that file, so a later start is that of a log whose records
+        // were removed.
+        if has_folder || has_producers {
+            is_used |= segments.iter().any(|segment| segment.base > Offset(0));
+        }
         if has_folder {
-            // An earlier attempt makes no such folder, so a later start is that of a log whose records were removed.
-            is_used |= segments.iter().any(|segment| segment.base > Offset(0))
-                || !folder.list()?.is_empty()
+            is_used |= !folder.list()?.is_empty()
                 || !CatalogFile::read_at(&folder.dir, &catalog_path)
                     .is_ok_and(|catalog| catalog.is_none_or(|catalog| catalog.is_unused()));
         }

@@ -10,7 +10,7 @@
 //!
 //! Invariants
 //! - While there is no combiner, the queue is empty.
-//! - The queue is bounded in bytes, for backpressure. A thread whose batch doesn't fit blocks, or gets `Busy`.
+//! - The queue is bounded in bytes, for backpressure. A thread whose batch doesn't fit blocks.
 //! - After a panic while writing, the log rejects appends: what the disk holds is unknown.
 
 use std::mem;

@@ -15,7 +15,7 @@ use super::super::request_error::RequestError;
 use super::json_body;
 use crate::error::StableCode;
 use crate::log::{Cursor, CursorUpdate, Expected, Offset};
-use crate::server::changes::{CURSORS, ChangeError};
+use crate::server::changes::{CURSORS, ChangeError, HOLDS};
 use crate::text::catalog_json::CursorDocument;
 
 const EXPECT: &str = "expect_offset";
@@ -97,6 +97,10 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
     let name = cursor_name(&request);
     let (body, query) = json_body::read(&context, request, &[EXPECT]).await?;
     let SetCursor { offset, note, hold } = json_body::parse(&body, SET_BODY)?;
+    // The change checks this, too, but only after the cursor's offset may have been looked up.
+    if hold == Some(true) {
+        context.caller.require(context.name(), HOLDS)?;
+    }
     let name = name?;
     let expected = expected(&query)?;
     if offset.is_none() && expected == Expected::Absent {

@@ -53,7 +53,7 @@ pub(super) async fn create(
         }
         out.since(5, |out| {
             let Some(created) = created else { return out.i32(-1).i16(-1).count(0) };
-            // A cluster with an older node has left the definition out.
+            // A leader of 0.1.9 leaves the definition out until it has heard from all members.
             let definition = log.map_or(&created.definition, |log| &log.definition);
             let n_replicas = nodes.replicas(definition.n_replicas).len();
             out.i32(created.n_partitions.cast_signed()).i16(n_replicas as i16);

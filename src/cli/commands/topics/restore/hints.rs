@@ -175,11 +175,10 @@ pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
             format!("`proglog -d {dir} topics list` shows the topics of the backup")
         }
         StableCode::TopicHasHole => {
-            // The message names the topic, and ends with the number of the partition.
-            let topic = failure.message.split('`').nth(1).unwrap_or("NAME");
-            let log = match failure.message.rsplit(' ').next().unwrap_or("N") {
-                "0" => topic.to_owned(),
-                number => format!("{topic}~{number}"),
+            let topic = failure.resource.as_deref().unwrap_or("NAME");
+            let log = match failure.fields.get("partition").and_then(|number| number.as_u64()) {
+                None | Some(0) => topic.to_owned(),
+                Some(number) => format!("{topic}~{number}"),
             };
             format!("`proglog -d {dir} logs create {log}` adds the missing partition, empty")
         }

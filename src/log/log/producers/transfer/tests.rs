@@ -38,14 +38,14 @@ fn a_copy_takes_only_the_batches_that_it_has_whole() {
 fn a_copy_asks_for_a_table_only_if_it_may_have_producers_or_its_own_is_far_behind() {
     let dir = tempfile::tempdir().unwrap();
     let copy = log_of(5, &dir);
-    assert_eq!([false, true].map(|may_have| is_needed(&copy, may_have).unwrap()), [false, true]);
+    assert!(is_needed(&copy).unwrap());
     import(&copy, &table_to(8).encode().unwrap()).unwrap();
     let mebibyte = vec![0; 1 << 20];
     for _ in 0..DEFAULT_DEDUP_BYTES >> 20 {
-        assert!(!is_needed(&copy, true).unwrap());
+        assert!(!is_needed(&copy).unwrap());
         copy.append_value(&mebibyte).unwrap();
     }
-    assert!(is_needed(&copy, false).unwrap());
+    assert!(is_needed(&copy).unwrap());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use crate::log::base::format::compression;
 use crate::log::base::format::frame::{self, Stamp};
 use crate::log::base::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, PackHead};
 use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{OsFileSystem, file_of};
+use crate::log::base::system::fs::{OsFileSystem, testing::file_of};
 use crate::log::frames::expansion_cache::with_table;
 use crate::log::segment::Segment;
 use crate::log::segment::pack::Pack;

@@ -61,8 +61,8 @@ impl Slot {
             entry,
             segments,
             first_local: self.first_local(),
-            stable_offset: self.info().next,
-            append_offset: self.append_offset().min(listed_end),
+            stable_offset: self.info().next.min(listed_end),
+            append_offset: self.append_offset(),
             hold_bytes: self.owner.hold_bytes(),
         }
     }
