@@ -11,7 +11,7 @@ use crate::log::for_tests::{Plan, dump_index, plan_repair};
 use crate::log::fuzzing::frame::checksummed_beginning;
 use crate::log::{
     Append, Consent, CorruptReason, FindingKind, Log, LogConfig, LogError, LogReader, NewRecord,
-    Offset, Record, RepairStep, Repaired, Report, SyncPolicy, repair, verify,
+    Offset, Record, Repaired, Report, SyncPolicy, repair, verify,
 };
 
 /// Makes the directory that `bytes` describe in `scratch`, reads it in every way, opens it as a log, and appends.
@@ -56,9 +56,6 @@ pub fn repair_dir(scratch: &Path, bytes: &[u8]) {
     let mut repairs = Vec::new();
     while repairs.last().is_none_or(|last: &Repaired| !last.left.is_empty()) {
         assert!(repairs.len() < MOST_REPAIRS, "{plan:?} takes too many repairs: {repairs:?}");
-        if planned(&trial.dir).steps.iter().any(is_vast) {
-            return;
-        }
         let repaired = repair(&trial.dir, Consent::AcceptLoss);
         repairs.push(repaired.unwrap_or_else(|error| panic!("repair: {error}, of {plan:?}")));
     }
@@ -72,11 +69,6 @@ pub fn repair_dir(scratch: &Path, bytes: &[u8]) {
 
 fn planned(dir: &Path) -> Plan {
     plan_repair(dir).unwrap_or_else(|error| panic!("plan: {error}"))
-}
-
-/// Whether a step takes too long to try: it writes a tombstone for each missing record.
-fn is_vast(step: &RepairStep) -> bool {
-    matches!(step, RepairStep::GiveUp { offsets, .. } if offsets.end.since(offsets.start) > 1000)
 }
 
 /// A directory, and the files that it had at first.

@@ -449,9 +449,6 @@ stable_codes! {
         .command_hint("only the server reads evicted records: add --server HOST:PORT"),
     /// A certificate or a key exists already, so nothing was written. `--force` replaces it.
     Exists = row("exists", Failed),
-    /// Too many offsets are missing between two segments for a repair. Check whether the later segment belongs to this
-    /// log.
-    GapTooWide = row("gap_too_wide", Damaged),
     /// Kafka's records are copied, but not the offsets of all groups. Check the caller's permissions, and run the copy
     /// again.
     GroupsUnreadable = row("groups_unreadable", Failed),

@@ -9,7 +9,8 @@ use super::base::system::fs::OsFileSystem;
 use super::checking::dump::{DumpedEntry, dump_numbered_index};
 use super::checking::dump_blocks::dump_blocks_of;
 use super::checking::repair::plan_in;
-use super::{LogError, Offset};
+use super::segment::pack::writer::PackLayout;
+use super::{LogConfig, LogError, LogName, LogSet, Offset, PackOptions};
 
 pub use super::base::system::fs;
 pub use super::base::types::DEFAULT_MAX_RECORD_BYTES;
@@ -42,4 +43,14 @@ pub fn dump_blocks(
 /// Plans a repair, and changes nothing.
 pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
     Ok(plan_in(LogDir::open(Arc::new(OsFileSystem), dir)?, None)?.0)
+}
+
+/// Compresses all records of a named log into packs without a count, as `pack` of version 0.1.9 did.
+pub fn pack_without_counts(dir: &Path, name: &LogName) -> Result<(), LogError> {
+    let logs = LogSet::open(dir, LogConfig::default())?;
+    let catalog = logs.list()?;
+    let log = logs.open_entry(catalog.get(name)?, LogConfig::default())?;
+    log.seal()?;
+    let layout = PackLayout { omits_count: true, ..PackLayout::default() };
+    log.pack(&PackOptions { compress: true, layout, ..PackOptions::default() }).map(drop)
 }

@@ -66,6 +66,11 @@ pub(crate) fn timestamps_of_open(
     offsets.iter().map(time).collect()
 }
 
+/// The segments by which retention goes. A removal ends where one of them does, so it never ends with a gap.
+fn without_gaps(log: &dyn RetainedLog) -> Vec<SegmentInfo> {
+    log.segments().into_iter().filter(|segment| !segment.is_gap).collect()
+}
+
 /// The state of retention for one log.
 #[derive(Debug)]
 pub(crate) struct RetentionEnforcer {
@@ -147,12 +152,13 @@ impl RetentionEnforcer {
         keep_from: KeepFrom,
         reading: ClockReading,
     ) -> Result<bool, LogError> {
-        let mut segments = log.segments();
+        let mut segments = without_gaps(log);
         let mut now_us = None;
         let mut seals = false;
         if let Some(active) = segments.last().filter(|_| retention.max_age.is_some()) {
             self.look_up_times(log, &segments)?;
-            let newest_us = self.last_time(active);
+            let newest = segments.iter().rfind(|it| it.next_offset > it.base_offset);
+            let newest_us = newest.and_then(|segment| self.last_time(segment));
             now_us = self.clock.now(reading, newest_us);
             let oldest_us = self.times.get(&active.base_offset).copied().flatten();
             seals = active.next_offset > active.base_offset
@@ -162,7 +168,7 @@ impl RetentionEnforcer {
         if seals {
             // On a full disk, removing segments matters most.
             log.seal().or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) })?;
-            segments = log.segments();
+            segments = without_gaps(log);
             self.look_up_times(log, &segments)?;
         }
 

@@ -4,6 +4,8 @@
 //! - By size: see [`size`].
 //! - Only whole segments are removed, the oldest first. So that those of a quiet log expire, too, the active one is
 //!   sealed once its oldest record has a quarter of the age. Limits of size never remove it.
+//! - A gap has no age and no size, and goes only with the first record after it. A consumer whose position is in the
+//!   gap would otherwise be out of range, and jump to the end.
 //! - Records from the stable offset on stay, since an open transaction has kept readers from them.
 //!
 //! Nowhere else does the wall clock decide whether records are kept. So [`clock`] checks whether it is plausible.

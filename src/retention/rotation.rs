@@ -3,6 +3,7 @@
 //! A *round* does what a server's packer and its retention do, one after the other, and by the same rules. Unlike a
 //! server it never writes the catalog, so that a default log stays a plain directory of segments.
 
+use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -90,6 +91,7 @@ pub(crate) struct Rotation<'a> {
     is_blocked: bool,
     has_failed_pass: bool,
     has_warned_of_segment: bool,
+    has_warned_of_legacy: bool,
 }
 
 /// The open log with its catalog.
@@ -126,6 +128,7 @@ impl<'a> Rotation<'a> {
             is_blocked: false,
             has_failed_pass: false,
             has_warned_of_segment: false,
+            has_warned_of_legacy: false,
         }
     }
 
@@ -164,6 +167,18 @@ impl<'a> Rotation<'a> {
                  it also has records that must stay. Free some space; or stop this pipe, and give up all records of \
                  that segment with `proglog truncate --before {}`",
                 oldest.next_offset
+            ));
+        }
+    }
+
+    fn warn_of_legacy(&mut self, rule: &SizeRule) {
+        let Some(Legacy { baseline, segment_bytes }) = &rule.legacy else { return };
+        let Some(limit_bytes) = baseline.legacy_limit else { return };
+        if !mem::replace(&mut self.has_warned_of_legacy, true) {
+            self.appender.warn(&format!(
+                "this log's size limit is old: a server has found records there that an older version had packed. So \
+                 the log keeps at least {segment_bytes} bytes of uncompressed records. If you lower its --retain-bytes \
+                 below {limit_bytes}, the limit applies as given"
             ));
         }
     }
@@ -251,6 +266,7 @@ impl<'a> Rotation<'a> {
         let mut usual = Offset(0);
         let mut for_size = Offset(0);
         if let Some(mut rule) = self.files.size_rule(plan) {
+            self.warn_of_legacy(&rule);
             let sizes = log.segment_sizes();
             usual = rule.keep_from(&sizes);
             if is_stuck {

@@ -29,6 +29,10 @@ pub(crate) struct ListedLog {
     next_offset: u64,
     /// The offset of the next append. It is beyond `next_offset` while an open transaction holds back records.
     append_offset: u64,
+    /// How many of the offsets up to `next_offset` lie in gaps, as after a promotion. Left out if it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "program", schema(required = false, nullable = false))]
+    gap_offsets: Option<u64>,
     /// 0 if the log can't be read, and its offsets are unknown.
     segments: u64,
     bytes: u64,
@@ -51,6 +55,7 @@ impl ListedLog {
             lowest_offset: log.lowest.0,
             next_offset: log.next.0,
             append_offset: log.append_offset.0,
+            gap_offsets: Some(log.gaps.n_offsets(log.lowest..log.next)).filter(|n| *n > 0),
             segments: log.n_segments,
             bytes: log.size_bytes,
             size_limit: log.size_limit.map(Into::into),

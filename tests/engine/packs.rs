@@ -274,6 +274,8 @@ fn packs_have_the_bytes_of_their_golden_files() {
     use crate::support::{bases, copy_dir};
     use proglog::log::{LogReader, Verdict};
 
+    const HEAD_BYTES: usize = 134;
+
     for (name, compress) in [("packs-raw", false), ("packs-zstd", true)] {
         let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name);
         let dir = LogDir::quick();
@@ -295,7 +297,13 @@ fn packs_have_the_bytes_of_their_golden_files() {
         assert_eq!(verify(&golden).verdict(), Verdict::Sound);
         for file in bases(&golden).iter().map(|base| format!("{base}.store")).filter(|_| !compress)
         {
-            assert_eq!(fs::read(dir.file(&file)).ok(), fs::read(golden.join(&file)).ok(), "{file}");
+            // The golden packs have heads without a count. `pack-heads-with-counts` has today's.
+            let without_heads = |store: Vec<u8>| {
+                store.get(HEAD_BYTES..store.len().saturating_sub(HEAD_BYTES)).map(<[u8]>::to_vec)
+            };
+            let [written, expected] = [dir.file(&file), golden.join(&file)]
+                .map(|path| without_heads(fs::read(path).expect("a store")));
+            assert_eq!(written, expected, "{file}");
         }
     }
 }

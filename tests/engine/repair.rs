@@ -16,7 +16,7 @@ use crate::after_power_cut::Survivors;
 use crate::disk::{Disk, Fault};
 use crate::support::{
     LogDir, append, assert_built, bases, build, build_and_kill, copy_dir, damage, read_all,
-    small_segments, snapshot, verify, walk,
+    small_segments, snapshot, value_at, verify, walk,
 };
 
 const N_RECORDS: u64 = 60;
@@ -283,4 +283,52 @@ fn findings_name_the_file_without_hiding_what_is_wrong() {
     assert_eq!(verify(&dir.path()).findings[0].message, message(older));
     fs::remove_file(&store).expect("a store less");
     assert_eq!(verify(&dir.path()).findings[0].message, message("the store is missing"));
+}
+
+#[test]
+fn many_lost_records_in_a_segment_take_constant_space_and_read_as_lost() {
+    let config = LogConfig { segment_bytes: 1 << 30, ..small_segments() };
+    for lost in [100..2900, 100..3000] {
+        let dir = build(&config, 3000);
+        let mut store = fs::read(dir.file("0.store")).expect("a store");
+        let frames = walk(&store);
+        store[frames[lost.start - 1].end()..frames[lost.end - 1].end()].fill(0xFF);
+        fs::write(dir.file("0.store"), store).expect("a damaged store");
+
+        repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
+        assert_intact(&dir);
+        let n_bytes: usize = snapshot(&dir.path()).values().map(Vec::len).sum();
+        assert!(n_bytes < 20_000, "{lost:?}: {n_bytes} bytes");
+        let log = Log::open(&dir.path(), config.clone()).expect("a log");
+        assert_eq!(log.next_offset(), Offset(3000));
+        for offset in 0..3000 {
+            match log.read(Offset(offset as u64)) {
+                Err(LogError::Lost { .. }) if lost.contains(&offset) => {}
+                read => assert_eq!(read.expect("a record").value, value_at(offset as u64)),
+            }
+        }
+    }
+}
+
+#[test]
+fn a_repair_leaves_a_gap_only_if_a_lost_end_is_unknown() {
+    let closed = build(&small_segments(), N_RECORDS);
+    let killed = build_and_kill(&small_segments(), N_RECORDS);
+    for (dir, is_end_known) in [(closed, true), (killed, false)] {
+        let last = *bases(&dir.path()).last().expect("a segment");
+        fs::remove_file(dir.file(&format!("{last}.store"))).expect("removed");
+
+        let repaired = repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
+        assert!(repaired.left.is_empty(), "{repaired:?}");
+        assert_intact(&dir);
+        assert!(plan_repair(&dir.path()).expect("a plan").steps.is_empty());
+        let log = Log::open(&dir.path(), small_segments()).expect("a log");
+        assert!(matches!(log.read(Offset(last)), Err(LogError::Lost { .. })));
+        let next = append(&log, &[b"new"]).expect("an append").first_offset.0;
+        if is_end_known {
+            assert_eq!(next, N_RECORDS);
+        } else {
+            assert!((last + 10_000_000..=N_RECORDS + 10_000_000).contains(&next), "{next}");
+        }
+    }
 }

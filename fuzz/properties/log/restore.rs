@@ -93,7 +93,7 @@ fn append(dir: &Path, chunks: Vec<Chunk>) -> bool {
     let config =
         || LogConfig { sync: SyncPolicy::Never, segment_bytes: 1024, ..LogConfig::default() };
     let log = Log::open(dir, config()).expect("a new log");
-    let layout = PackLayout { has_counts: true, has_large_blocks: false };
+    let layout = PackLayout::default();
     let mut extent = Extent::default();
     let mut values = BTreeMap::new();
     for chunk in chunks {

@@ -28,7 +28,7 @@ use crate::client::kafka::{KafkaClient, PartitionId};
 use crate::error::StableCode;
 use crate::log::copies::backup::kafka_source::KafkaSource;
 use crate::log::node::replica::MAX_FRAME_BYTES;
-use crate::log::{Baselines, Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName};
+use crate::log::{Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName};
 
 /// What the passes of one run share.
 pub(crate) struct KafkaPass<'a> {
@@ -121,7 +121,6 @@ impl<'a> KafkaPass<'a> {
 
         groups::note_protocols(&self.source.groups, &mut self.notes);
         self.make_way(&mut listing, outcome)?;
-        self.begin_counts()?;
 
         let catalog = session.own(session.backup.catalog())?;
         let partitions =
@@ -182,22 +181,6 @@ impl<'a> KafkaPass<'a> {
             }
         }
         Ok(())
-    }
-
-    /// Marks the catalog as one whose packs have counts. A server would otherwise take the packs for those of an older
-    /// version, and keep a whole segment beyond their size limit. A copy needs no such protection, since each pass
-    /// raises its limit to what its records take. But a log that this run leaves out may have been a server's.
-    fn begin_counts(&self) -> Result<(), BackupError> {
-        let Session { backup, options, .. } = self.session;
-        let catalog = self.session.own(backup.catalog())?;
-        let is_copied = |log: &LogEntry| log.name.is_default() || options.selects(&log.name);
-        if catalog.baselines.is_some()
-            || backup.has_default_records()
-            || !catalog.logs().all(is_copied)
-        {
-            return Ok(());
-        }
-        self.session.own(backup.add_baselines(&Baselines::default()))
     }
 
     fn partitions_of(&self, source: &SourceTopic, catalog: &Catalog) -> Vec<Partition> {

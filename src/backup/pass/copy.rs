@@ -12,7 +12,7 @@ use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::source::Bounds;
 use crate::error::StableCode;
 use crate::log::copies::backup::LogCopy;
-use crate::log::{Cursor, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
+use crate::log::{Cursor, Frames, GapList, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::text::time::now_us;
 
 /// The copy of a compacted log fails once it has been extended this often without coming closer to being whole.
@@ -71,6 +71,7 @@ impl BackupPass<'_> {
         let mut report =
             Copied { name: entry.name.clone(), is_uncompared, set_aside, ..Copied::default() };
         let mut finished = Finished::unchanged(&entry);
+        let mut gaps = GapList::default();
 
         let (offsets, result) = match &copied {
             Some(copied) if is_current => {
@@ -98,6 +99,7 @@ impl BackupPass<'_> {
                 if self.is_first_copy(&entry) {
                     finished.begun_at = Some(copy.offsets().start);
                 }
+                gaps = copy.gaps();
                 let result = caught_up.and_then(|CaughtUp { bounds, has_passed_files }| {
                     let prunes = may_prune && !has_passed_files && self.may_prune(&copy, &bounds);
                     self.settle_start(&entry, &mut copy, &bounds, prunes, &mut finished)?;
@@ -125,7 +127,8 @@ impl BackupPass<'_> {
 
         report.may_lack_deletes &= had_records;
         if had_records {
-            report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
+            report.n_pruned =
+                copied.map_or(0, |Range { start, .. }| gaps.n_records(start..offsets.start));
         }
 
         let cursors = entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end));

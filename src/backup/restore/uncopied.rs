@@ -24,8 +24,8 @@ impl Uncopied {
             for live in server.describe_topic(&LogName::new(topic)?)?.logs {
                 let own = copies.iter().filter(|(_, copy)| copy.entry.name == live.name);
                 let copied_to = own.map(|(dir, copy)| copied_to(server, &live, *dir, copy)).max();
-                let n_offsets =
-                    live.append_offset.since(live.lowest.max(copied_to.unwrap_or_default()));
+                let start = live.lowest.max(copied_to.unwrap_or_default());
+                let n_offsets = live.gaps.n_records(start..live.append_offset);
                 if n_offsets > 0 {
                     uncopied.n_offsets += n_offsets;
                     uncopied.logs.push(live.name.to_string());

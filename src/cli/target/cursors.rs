@@ -34,10 +34,12 @@ impl Target {
         match self {
             Target::Directory(dir) => {
                 let catalog = dir.catalog()?.load()?;
-                let next = dir.refreshed(log)?.append_offset();
+                let reader = dir.refreshed(log)?;
+                let next = reader.append_offset();
+                let gaps = reader.gaps();
                 let log = catalog.find(&log.name, Some(log.id)).map_err(LogError::from)?;
                 let cursors = log.cursors().filter(|it| only.is_none_or(|only| it.name == only));
-                Ok(cursors.map(|cursor| CursorStatus::of(cursor.clone(), next)).collect())
+                Ok(cursors.map(|cursor| CursorStatus::among(cursor.clone(), next, &gaps)).collect())
             }
             #[cfg(feature = "program")]
             Target::Server(server) => match only {
@@ -74,7 +76,8 @@ impl Target {
         match self {
             Target::Directory(dir) => {
                 let cursor = dir.catalog()?.set_cursor(log, update).map_err(Directory::rejected)?;
-                Ok(CursorStatus::of(cursor, dir.reader(log)?.append_offset()))
+                let reader = dir.reader(log)?;
+                Ok(CursorStatus::among(cursor, reader.append_offset(), &reader.gaps()))
             }
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.of(log).set_cursor(update)),

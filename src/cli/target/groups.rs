@@ -84,7 +84,8 @@ impl Directory {
         let catalog = self.standalone_catalog()?;
         let offsets_of = |log: &LogEntry| {
             let reader = self.refreshed(log)?;
-            Ok(log.eviction.first_retained(reader.first_readable())..reader.append_offset())
+            let start = log.eviction.first_retained(reader.first_readable());
+            Ok((start..reader.append_offset(), reader.gaps()))
         };
         Ok(read(&catalog, GroupReader::new(&catalog, &offsets_of, &|_| true))?)
     }
@@ -110,7 +111,7 @@ impl Directory {
             if !options.dry_run {
                 reader.sync_before(offset)?;
             }
-            plan.add(log, offset, reader.append_offset());
+            plan.add(log, offset, reader.append_offset(), &reader.gaps());
         }
         let (change, reset) = plan.finish();
         if !options.dry_run {

@@ -150,17 +150,19 @@ impl Target {
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
+                // The gaps have to be known before they are removed.
+                let summary = server.call(server.client.describe_log(&log.name))?;
                 let mut lowest = request.before;
                 if request.is_dry_run {
                     request.check(offsets)?;
-                    lowest = lowest.min(server.call(server.client.describe_log(&log.name))?.next);
+                    lowest = lowest.min(summary.next);
                 } else {
                     lowest = server.call(server.of(log).truncate_before(request.before))?;
                 }
                 if lowest < request.before {
                     context.note("only whole segments are removed, and none that a cursor or an open transaction holds");
                 }
-                let records = lowest.0.saturating_sub(offsets.start.0);
+                let records = summary.gaps.n_records(offsets.start..lowest);
                 Ok(Removal { records, lowest, segments: None, is_compacted: false })
             }
         }
@@ -283,18 +285,16 @@ impl Removal {
         first_local: Offset,
     ) -> Removal {
         let gone = || segments.iter().take_while(|segment| segment.base_offset < first_local);
-        let n_local: u64 =
-            gone().map(|segment| segment.next_offset.since(segment.base_offset)).sum();
         let bytes = gone().map(|segment| segment.store_bytes + segment.index_bytes).sum();
 
         let eviction = eviction.unwrap_or(entry.eviction);
         let old_first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
         let old_start = entry.eviction.first_retained(old_first_local);
-        let n_evicted = eviction.first_retained(old_first_local).since(old_start);
         let lowest = eviction.first_retained(first_local).max(entry.deleted_to);
         Removal {
             // Records that were deleted earlier don't count again.
-            records: (n_local + n_evicted).min(lowest.since(entry.deleted_to)),
+            records: SegmentInfo::gaps_in(segments)
+                .n_records(old_start.max(entry.deleted_to)..lowest),
             lowest,
             segments: Some(RemovedSegments { count: gone().count() as u64, bytes }),
             is_compacted: false,

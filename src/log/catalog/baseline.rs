@@ -1,7 +1,7 @@
 //! What a server knows about the records that were packed before packs had counts.
 //!
-//! Such a pack counts its size, and version 0.1.4 made copies of up to five times the size of their source. So when a
-//! server begins to write counts, it stores a *baseline* for each packed log, which limits what the records so far
+//! Such a pack counts its size, and version 0.1.4 made copies of up to five times the size of their source. So the
+//! first server that finds such packs stores a *baseline* for their log, which limits what the records so far
 //! count in any copy. `retention/legacy.rs` applies it.
 //!
 //! The [`Waiting`] of a log is stored in the form of a second baseline, under the complement of the log's id. Version
@@ -29,6 +29,12 @@ pub(crate) struct Baseline {
 }
 
 impl Baseline {
+    /// The offsets of a log's records from `start` on. A gap at its end would take nearly all of the allowed bytes.
+    pub(crate) fn offsets_of(segments: &[SegmentInfo], start: Offset) -> Range<Offset> {
+        let end = segments.last().map_or(start, |last| last.next_offset);
+        start..SegmentInfo::gaps_in(segments).skip_back(end).max(start)
+    }
+
     /// What these segments would pass on to packs with counts. That leaves out their indexes, or the same records would
     /// count more on a node that packs them before it has applied the baselines.
     pub(crate) fn bytes_of(segments: &[SegmentInfo]) -> u64 {

@@ -11,12 +11,15 @@ use super::group_status::{
 };
 use super::state::Catalog;
 use super::topic::count_partitions;
-use crate::log::base::types::{CatalogError, LogError, LogName, Offset};
+use crate::log::base::types::{CatalogError, GapList, LogError, LogName, Offset};
+
+/// Finds the offsets of a log, and the gaps among them.
+type OffsetsOf<'a> = &'a dyn Fn(&LogEntry) -> Result<(Range<Offset>, GapList), LogError>;
 
 /// Describes the groups of a catalog.
 pub(crate) struct GroupReader<'a> {
     catalog: &'a Catalog,
-    offsets_of: &'a dyn Fn(&LogEntry) -> Result<Range<Offset>, LogError>,
+    offsets_of: OffsetsOf<'a>,
     /// Other topics are neither shown nor counted.
     is_visible: &'a dyn Fn(&LogName) -> bool,
     /// `None` for a topic that isn't visible.
@@ -35,7 +38,7 @@ struct Topic<'a> {
 impl<'a> GroupReader<'a> {
     pub(crate) const fn new(
         catalog: &'a Catalog,
-        offsets_of: &'a dyn Fn(&LogEntry) -> Result<Range<Offset>, LogError>,
+        offsets_of: OffsetsOf<'a>,
         is_visible: &'a dyn Fn(&LogName) -> bool,
     ) -> GroupReader<'a> {
         GroupReader { catalog, offsets_of, is_visible, topics: BTreeMap::new() }
@@ -132,23 +135,25 @@ impl<'a> GroupReader<'a> {
 }
 
 impl<'a> Topic<'a> {
-    fn read(
-        catalog: &'a Catalog,
-        name: &LogName,
-        offsets_of: &dyn Fn(&LogEntry) -> Result<Range<Offset>, LogError>,
-    ) -> Topic<'a> {
+    fn read(catalog: &'a Catalog, name: &LogName, offsets_of: OffsetsOf<'_>) -> Topic<'a> {
         let mut topic =
             Topic { partitions: BTreeMap::new(), n_records: 0, is_readable: true, problem: None };
         for log in catalog.logs_of_topic(name) {
             let offsets = offsets_of(log);
             topic.is_readable &= offsets.is_ok();
             let problem = offsets.as_ref().err().map(LogError::to_string);
-            let Range { start: lowest, end: next } =
-                log.without_deleted(offsets.unwrap_or_default());
+            let (offsets, gaps) = offsets.unwrap_or_default();
+            let Range { start: lowest, end: next } = log.without_deleted(offsets);
             let partition = log.name.partition_number();
             topic.problem = topic.problem.or_else(|| problem.clone());
-            let unread =
-                GroupPartition { partition, lowest, next, problem, ..GroupPartition::default() };
+            let unread = GroupPartition {
+                partition,
+                lowest,
+                next,
+                gaps,
+                problem,
+                ..GroupPartition::default()
+            };
             topic.n_records = topic.n_records.saturating_add(unread.lag());
             topic.partitions.insert(partition, (log, unread));
         }

@@ -6,7 +6,7 @@ use super::change::{Change, GroupChange};
 use super::entry::LogEntry;
 use super::group_status::{GroupReset, PartitionReset, ResetOptions, ResetTo};
 use super::state::Catalog;
-use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
+use crate::log::base::types::{CatalogError, GapList, LogId, LogName, Offset};
 
 /// A reset whose offsets are being looked up.
 pub(crate) struct ResetPlan<'a> {
@@ -70,13 +70,13 @@ impl<'a> ResetPlan<'a> {
     }
 
     /// Moves the group to `offset` in a log that ends at `next`.
-    pub(crate) fn add(&mut self, log: &LogEntry, offset: Offset, next: Offset) {
+    pub(crate) fn add(&mut self, log: &LogEntry, offset: Offset, next: Offset, gaps: &GapList) {
         self.offsets.push((log.name.clone(), log.id, offset));
         self.reset.partitions.push(PartitionReset {
             partition: log.name.partition_number(),
             previous: log.group_offset(self.group).map(|cursor| cursor.offset),
             offset,
-            lag: next.0.saturating_sub(offset.0),
+            lag: gaps.n_records(offset..next),
         });
     }
 

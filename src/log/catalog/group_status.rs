@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::base::types::Offset;
+use crate::log::base::types::{GapList, Offset};
 
 /// A consumer group in a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -98,6 +98,8 @@ pub struct GroupPartition {
     pub lowest: Offset,
     /// The offset that the next append gets.
     pub next: Offset,
+    /// The partition's gaps, which add nothing to the lag.
+    pub(crate) gaps: GapList,
     /// The id of the member that reads the partition.
     pub member: Option<String>,
     /// Why the partition can't be read, for people. `lowest` and `next` are 0 then.
@@ -185,7 +187,7 @@ impl GroupPartition {
     /// The number of records that are kept and that the group hasn't read: all of them without a committed offset.
     #[must_use]
     pub fn lag(&self) -> u64 {
-        self.next.0.saturating_sub(self.offset.unwrap_or_default().max(self.lowest).0)
+        self.gaps.n_records(self.offset.unwrap_or_default().max(self.lowest)..self.next)
     }
 
     /// Whether records after the committed offset have been removed.

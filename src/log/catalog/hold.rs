@@ -49,12 +49,7 @@ mod tests {
 
     #[test]
     fn a_hold_keeps_unread_segments_up_to_its_limit() {
-        let segment = |base: u64| SegmentInfo {
-            base_offset: Offset(base),
-            next_offset: Offset(base + 10),
-            store_bytes: 90,
-            index_bytes: 10,
-        };
+        let segment = |base: u64| SegmentInfo::new(Offset(base)..Offset(base + 10), 90, 10);
         let segments = [0, 10, 20, 30].map(segment);
         for (before, hold, hold_bytes, expected) in [
             (30, None, 1000, 30),

@@ -85,7 +85,11 @@ impl<'a> RemovalFacts<'a, '_> {
         // Transactions come first, so that the segments which they keep don't use up the limit of a hold.
         let stable = requested.min(self.stable_offset);
         let hold = if is_eviction { None } else { entry.hold() };
-        let unheld = held_before(self.segments, stable, hold, self.hold_bytes);
+        let mut unheld = held_before(self.segments, stable, hold, self.hold_bytes);
+        if kind == RemovalKind::Retention {
+            // If the records after a gap are held, the gap stays with them.
+            unheld = SegmentInfo::gaps_in(self.segments).skip_back(unheld);
+        }
         let unheld_end = self.end_of_segments(unheld);
 
         // A deletion stops exactly at a cursor, unless whole segments beyond that exceed the limit of a hold.
@@ -178,12 +182,7 @@ mod tests {
     use crate::log::Cursor;
 
     fn segments() -> [SegmentInfo; 4] {
-        [10, 20, 30, 40].map(|base| SegmentInfo {
-            base_offset: Offset(base),
-            next_offset: Offset(base + 10),
-            store_bytes: 90,
-            index_bytes: 10,
-        })
+        [10, 20, 30, 40].map(|base| SegmentInfo::new(Offset(base)..Offset(base + 10), 90, 10))
     }
 
     fn held_at(offset: u64) -> LogEntry {
@@ -225,6 +224,17 @@ mod tests {
     fn what_a_transaction_keeps_does_not_count_against_a_hold() {
         assert_eq!(plan(&held_at(10), 50, Retention, 50), (30, 30));
         assert_eq!(plan(&held_at(10), 35, Retention, 50), (10, 10));
+    }
+
+    #[test]
+    fn retention_keeps_a_gap_before_held_records() {
+        let mut segments = segments();
+        segments[1].is_gap = true;
+        let entry = held_at(30);
+        for (kind, start) in [(Retention, 20), (Truncation, 30)] {
+            let plan = facts(&entry, &segments, 50).plan(kind, Offset(40)).unwrap();
+            assert_eq!(plan.start, Offset(start), "{kind:?}");
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@ use super::cursor::Cursor;
 use super::definition::Definition;
 use super::entry::LogEntry;
 use super::settings::LogSettings;
-use crate::log::base::types::{LogId, LogName, Offset};
+use crate::log::base::types::{GapList, LogId, LogName, Offset};
 use crate::log::single::reading::{pack_status::PackStatus, view::SegmentInfo};
 
 /// A log in a list.
@@ -29,6 +29,8 @@ pub struct LogSummary {
     pub next: Offset,
     /// The offset that the next append gets.
     pub append_offset: Offset,
+    /// The gaps among those offsets.
+    pub(crate) gaps: GapList,
     /// The number of segments; 0 if the log can't be read, and its offsets are unknown.
     pub n_segments: u64,
     /// Bytes of all frames and index entries.
@@ -86,6 +88,7 @@ impl LogSummary {
             first_local: entry.without_deleted(first_local..end).start,
             next: end,
             append_offset: end,
+            gaps: SegmentInfo::gaps_in(segments),
             n_segments: segments.len() as u64,
             size_bytes: segments
                 .iter()
@@ -95,6 +98,11 @@ impl LogSummary {
             definition: entry.definition.clone(),
             ..LogSummary::of_new(entry.name.clone(), entry.id, entry.settings)
         }
+    }
+
+    /// The number of offsets that can be read, without gaps.
+    pub(crate) fn n_records(&self) -> u64 {
+        self.gaps.n_records(self.lowest..self.next)
     }
 
     /// A staged log in a list of topics. It has no offsets yet, but takes space.
@@ -137,16 +145,25 @@ impl CursorStatus {
         CursorStatus { lag: next.0.saturating_sub(cursor.offset.0), cursor }
     }
 
+    /// The status of a cursor in a log with these gaps, which add nothing to its lag.
+    pub(crate) fn among(cursor: Cursor, next: Offset, gaps: &GapList) -> CursorStatus {
+        CursorStatus { lag: gaps.n_records(cursor.offset..next), cursor }
+    }
+
     /// The cursors of a log that ends at `next`; with `only`, just that one.
     pub(crate) fn list(
         log: &LogEntry,
         only: Option<&str>,
         next: Offset,
+        gaps: &GapList,
     ) -> Result<Vec<CursorStatus>, crate::log::base::types::CatalogError> {
         let cursors = match only {
             Some(only) => vec![log.find_cursor(only)?],
             None => log.cursors().collect(),
         };
-        Ok(cursors.into_iter().map(|cursor| CursorStatus::of(cursor.clone(), next)).collect())
+        Ok(cursors
+            .into_iter()
+            .map(|cursor| CursorStatus::among(cursor.clone(), next, gaps))
+            .collect())
     }
 }

@@ -50,10 +50,10 @@ impl TopicSummary {
         &self.logs[self.partitions().len()..]
     }
 
-    /// The number of offsets that all logs keep.
+    /// The number of offsets that all logs keep, without their gaps.
     #[must_use]
     pub fn n_records(&self) -> u64 {
-        self.logs.iter().map(|log| log.next.since(log.lowest)).fold(0, u64::saturating_add)
+        self.logs.iter().map(LogSummary::n_records).fold(0, u64::saturating_add)
     }
 
     /// Bytes of the frames and index entries of all logs.

@@ -3,7 +3,7 @@
 //! Invariants
 //! - Without [`Consent::AcceptLoss`] nothing is removed that was ever acknowledged.
 //! - With it, the files of all segments that have to be rewritten are first copied to the quarantine folder, and synced
-//!   there. A tombstone replaces each lost record, so that offsets stay dense and no offset is used twice.
+//!   there. Lost records keep their offsets, so that none is used twice.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::all_segments::check_locked;
 use super::finding::{Finding, FindingKind};
 use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
-use super::repair_plan::{Plan, RepairStep, plan};
+use super::repair_plan::{Plan, RepairStep, gap_after_lost_end, plan};
 use super::verify::findings_between_segments;
 use super::{lost_start, repair_outcomes, revived_keys, rewrite};
 use crate::log::base::raft::RaftDir;
@@ -168,6 +168,10 @@ fn repair_segments(
     for files in planned.leftovers.drain(..) {
         dir.remove_segment(files)?;
     }
+    // The gap comes first, because the rewritten segments no longer show that their end was unknown.
+    if let Some(RepairStep::LeaveGap { offsets }) = lossy.last() {
+        rewrite::write_gap(dir, offsets.clone())?;
+    }
     rewrite::rewrite_damaged(dir, &planned, &mut quarantine)?;
     lock.cover(dir)?;
     repaired.quarantine = Some(quarantine.into_path());
@@ -206,7 +210,8 @@ fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, 
 
     let examined = checks.into_iter().map(|check| check.examined).collect();
     let mut planned = recover::make_plan(dir, examined);
-    planned.check_bounds(dir, Bounds::load(dir)?);
+    let bounds = Bounds::load(dir)?;
+    planned.check_bounds(dir, bounds);
     planned.check_end(dir);
     let mut watch = OutcomeWatch::new(dir, catalog);
     unrepairable.extend(revived_keys::findings(dir, &planned.kept, &mut watch, None)?);
@@ -214,5 +219,8 @@ fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, 
     let of_segments = plan(&planned);
     let mut steps = repair_outcomes::plan(dir, watch, highest, &of_segments)?;
     steps.extend(of_segments);
+    steps.extend(
+        gap_after_lost_end(&planned, bounds).map(|offsets| RepairStep::LeaveGap { offsets }),
+    );
     Ok(Checked { planned, highest, steps, unrepairable })
 }

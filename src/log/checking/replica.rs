@@ -90,7 +90,10 @@ pub(in crate::log) fn check_log(
 
     let mut segments = Vec::from_iter(plan.kept.iter().map(|kept| {
         let plain = info(kept.base(), kept.next(), kept.extent.end);
-        if kept.pack.is_some() { SegmentInfo { index_bytes: ENTRY_BYTES, ..plain } } else { plain }
+        match &kept.pack {
+            Some(head) => SegmentInfo { index_bytes: ENTRY_BYTES, is_gap: head.is_gap(), ..plain },
+            None => plain,
+        }
     }));
 
     let has_last = listed.iter().any(|files| files.base == log.segment && files.has_store);
@@ -110,7 +113,7 @@ pub(in crate::log) fn check_log(
 
 fn info(base_offset: Offset, next_offset: Offset, store_bytes: u64) -> SegmentInfo {
     let index_bytes = next_offset.since(base_offset) * ENTRY_BYTES;
-    SegmentInfo { base_offset, next_offset, store_bytes, index_bytes }
+    SegmentInfo::new(base_offset..next_offset, store_bytes, index_bytes)
 }
 
 /// Whether the log's last record is intact, and ends where the checkpoint says.

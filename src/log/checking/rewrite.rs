@@ -1,4 +1,6 @@
-//! Rewrites a damaged segment: intact records are kept byte for byte, and tombstones replace lost ones.
+//! Rewrites a damaged segment: intact records are kept byte for byte, and lost ones are marked as such.
+//!
+//! A few lost records get a tombstone each. More of them share a lost block in a pack, whose size is constant.
 
 use std::io;
 use std::ops::Range;
@@ -6,8 +8,8 @@ use std::sync::Arc;
 
 use super::quarantine::Quarantine;
 use crate::log::base::format::frame::{self, Stamp};
-use crate::log::base::format::pack::PackHead;
-use crate::log::base::format::record::{NewRecord, TYPE_LOST};
+use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
+use crate::log::base::format::record::{NewRecord, RecordRef, TYPE_LOST};
 use crate::log::base::format::stored_batch::StoredFrame;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{Access, StorageFile, write_full};
@@ -17,11 +19,13 @@ use crate::log::frames::frame_error::FrameError;
 use crate::log::index::Index;
 use crate::log::segment::pack::writer::{PackLayout, PackWriter};
 use crate::log::segment::pack::{self, Pack};
+use crate::log::single::opening::damage::Damage;
 use crate::log::single::opening::recover::RecoveryPlan;
-use crate::log::single::opening::segment_state::{Files, SegmentReport, State};
+use crate::log::single::opening::segment_state::{Files, SegmentReport};
+use crate::log::single::writing::writer::unix_micros;
 
-/// The most lost records that get tombstones, each of which takes about 28 bytes.
-pub(in crate::log) const MAX_TOMBSTONES: u64 = 100_000_000;
+/// The most records of one lost range that get tombstones, each of which takes about 45 bytes with its index entry.
+const MAX_TOMBSTONES: u64 = 1000;
 
 const WRITE_BLOCK_BYTES: usize = 1 << 20;
 
@@ -35,12 +39,23 @@ pub(in crate::log) fn rewrite_damaged(
     planned: &RecoveryPlan,
     quarantine: &mut Quarantine,
 ) -> Result<(), LogError> {
-    let rewrites = rewrites(planned)?;
-    for rewrite in &rewrites {
+    let rewrites = rewrites(planned);
+    for rewrite in rewrites.iter().filter(|rewrite| !rewrite.is_intact()) {
         copy_files(dir, rewrite.segment, quarantine)?;
     }
-    for rewrite @ Rewrite { segment, offsets, .. } in rewrites.iter().rev() {
+    for rewrite @ Rewrite { segment, offsets, lost_tail, .. } in rewrites.iter().rev() {
         let mut outdated = segment.files;
+        // The tail comes first, because the old files may be all that shows where it ends.
+        if !lost_tail.is_empty() {
+            write_empty_pack(dir, lost_tail.start, |pack| {
+                pack.note_time(rewrite.previous.timestamp_us.max(segment.last.timestamp_us));
+                pack.put_lost(lost_tail.clone())
+            })?;
+            outdated.has_store &= lost_tail.start != segment.base();
+        }
+        if rewrite.is_intact() {
+            continue;
+        }
         if !offsets.is_empty() {
             write_store(rewrite, dir)?;
             outdated.has_store &= offsets.start != segment.base();
@@ -52,18 +67,59 @@ pub(in crate::log) fn rewrite_damaged(
     Ok(())
 }
 
-/// A segment that has to be rewritten.
+/// Writes a gap after the segments of a closed log. Recovery writes its index.
+pub(super) fn write_gap(dir: &LogDir, offsets: Range<Offset>) -> Result<(), LogError> {
+    write_empty_pack(dir, offsets.start, |pack| {
+        pack.extend_to(offsets.end);
+        Ok(())
+    })
+}
+
+/// Writes a pack without records, to which `fill` gives its offsets.
+fn write_empty_pack(
+    dir: &LogDir,
+    base: Offset,
+    fill: impl Fn(&mut PackWriter) -> io::Result<()>,
+) -> Result<(), LogError> {
+    let head = PackHead {
+        base,
+        written_us: unix_micros(),
+        compacted_to: ONLY_GAPS,
+        ..PackHead::default()
+    };
+    let written = dir.replace_file(&dir.store_path(base), |file| {
+        let mut pack = PackWriter::new(Arc::clone(file), head, PackLayout::GAP);
+        fill(&mut pack)?;
+        pack.finish().map(drop)
+    });
+    written.map(drop)
+}
+
+/// A segment that has to be rewritten, or that lost offsets follow.
 struct Rewrite<'a> {
     segment: &'a SegmentReport,
-    /// The offsets that it will hold. Empty if an earlier segment holds all of them.
+    /// The offsets that it will hold. Empty if an earlier segment or the tail holds all of them.
     offsets: Range<Offset>,
+    /// The lost offsets after those, if they are too many for tombstones. They get a pack of their own, which counts
+    /// as a gap, since they may well have been one.
+    lost_tail: Range<Offset>,
     previous: PreviousRecord,
-    /// The log's `purged_to`, if the segment begins below it. Then it was a pack, and compacted at least so far. As a
-    /// plain segment it would make every copy of the log stale.
+    /// Set if a plain segment becomes a pack. That is so if it has many lost records, or begins below the log's
+    /// `purged_to`. In that case it was a pack, and as a plain segment it would make every copy of the log stale.
     compacted_to: Option<Offset>,
 }
 
-fn rewrites(planned: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
+impl Rewrite<'_> {
+    /// Whether the segment itself stays as it is.
+    fn is_intact(&self) -> bool {
+        let segment = self.segment;
+        segment.damage().is_none()
+            && !self.offsets.is_empty()
+            && self.offsets == (segment.base()..segment.next())
+    }
+}
+
+fn rewrites(planned: &RecoveryPlan) -> Vec<Rewrite<'_>> {
     let mut rewrites = Vec::new();
     let mut last_timestamp_us = 0;
     let heads = planned.kept.iter().filter_map(|segment| segment.pack.as_ref());
@@ -73,19 +129,41 @@ fn rewrites(planned: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
         last_timestamp_us = last_timestamp_us.max(segment.last.timestamp_us);
         let first_visible = planned.first_visible[number];
         let gap = planned.gap_behind(number);
-        let is_damaged = matches!(segment.state, State::Damaged { .. });
-        if !is_damaged && first_visible == segment.base() && gap.is_none() {
+        if segment.damage().is_none() && first_visible == segment.base() && gap.is_none() {
             continue;
         }
+
         let end = gap.map_or(segment.next(), |gap| gap.end);
-        let n_lost = end.since(segment.next());
-        let compacted_to = purged_to.filter(|purged_to| first_visible < *purged_to);
-        if n_lost > MAX_TOMBSTONES && segment.compacted_to() < end && compacted_to < Some(end) {
-            return Err(LogError::GapTooWide { segment: segment.base(), next: end, n_lost });
-        }
-        rewrites.push(Rewrite { segment, offsets: first_visible..end, previous, compacted_to });
+        let tail = end_of_intact(segment).max(first_visible)..end;
+        let lost_tail = if is_wide(&tail) { tail } else { end..end };
+        let offsets = first_visible..lost_tail.start;
+        let has_many_lost =
+            segment.damage().is_some_and(|it| has_many_lost_before(it, offsets.end));
+        let compacted_to = purged_to
+            .filter(|purged_to| first_visible < *purged_to)
+            .or(has_many_lost.then_some(ONLY_GAPS));
+        rewrites.push(Rewrite { segment, offsets, lost_tail, previous, compacted_to });
     }
-    Ok(rewrites)
+    rewrites
+}
+
+/// The offset from which the rest of a segment is lost. A pack keeps all of its offsets, which its head describes.
+fn end_of_intact(segment: &SegmentReport) -> Offset {
+    let last = segment.damage().and_then(|damage| damage.ranges().last());
+    match last {
+        Some(last) if segment.pack.is_none() && last.offsets.end >= segment.next() => {
+            last.offsets.start
+        }
+        _ => segment.next(),
+    }
+}
+
+fn is_wide(lost: &Range<Offset>) -> bool {
+    lost.end.since(lost.start) > MAX_TOMBSTONES
+}
+
+fn has_many_lost_before(damage: &Damage, end: Offset) -> bool {
+    damage.ranges().iter().any(|range| range.offsets.start < end && is_wide(&range.offsets))
 }
 
 fn copy_files(
@@ -130,7 +208,7 @@ fn write_store(rewrite: &Rewrite<'_>, dir: &LogDir) -> Result<(), LogError> {
     written.map(drop)
 }
 
-/// Copies the intact records among `offsets`, and writes a tombstone for each of the others.
+/// Copies the intact records among `offsets`, and marks the others as lost.
 fn copy_records(
     segment: &SegmentReport,
     files: Option<&Files>,
@@ -196,10 +274,20 @@ trait Output {
 impl Output for PackWriter {
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         let record = frame::decode_with(bytes, true).map_err(|_| io::ErrorKind::InvalidData)?;
+        if record.checksum.is_none() {
+            // A record of the Go original needs a checksum in a pack.
+            let previous =
+                PreviousRecord { timestamp_us: self.head.last_timestamp_us, term: record.term };
+            let mut checked = Vec::new();
+            previous.encode_with_checksum(&record, &mut checked);
+            return self.put_frame(&checked);
+        }
+        self.inherit(bytes.len() as u64);
         self.put(&record, bytes)
     }
 
     fn put_batch(&mut self, stored: &StoredFrame<'_>) -> io::Result<()> {
+        self.inherit(stored.bytes.len() as u64);
         PackWriter::put_batch(self, stored)
     }
 
@@ -226,6 +314,18 @@ struct PreviousRecord {
     term: u64,
 }
 
+impl PreviousRecord {
+    fn stamp(self, offset: Offset) -> Stamp {
+        let PreviousRecord { timestamp_us, term } = self;
+        Stamp { offset, term, timestamp_us: Some(timestamp_us), ..Stamp::default() }
+    }
+
+    fn encode_with_checksum(self, record: &RecordRef<'_>, out: &mut Vec<u8>) {
+        let new = NewRecord { record_type: record.record_type, ..NewRecord::new(record.value) };
+        frame::encode(out, &new, &self.stamp(record.offset));
+    }
+}
+
 impl Output for StoreWriter {
     /// Copies an intact frame as it is, unless it lacks a checksum and needs one here.
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -238,10 +338,7 @@ impl Output for StoreWriter {
             self.has_checksum |= record.checksum.is_some();
             self.buffer.extend_from_slice(bytes);
         } else {
-            let record_type = record.record_type;
-            let new = NewRecord { record_type, ..NewRecord::new(record.value) };
-            let stamp = self.stamp(record.offset);
-            frame::encode(&mut self.buffer, &new, &stamp);
+            self.previous.encode_with_checksum(&record, &mut self.buffer);
         }
         self.flush_if_full()
     }
@@ -261,7 +358,7 @@ impl Output for StoreWriter {
         while offset < lost.end {
             self.has_checksum = true;
             let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
-            let stamp = self.stamp(offset);
+            let stamp = self.previous.stamp(offset);
             frame::encode(&mut self.buffer, &tombstone, &stamp);
             self.flush_if_full()?;
             offset = offset.next();
@@ -271,11 +368,6 @@ impl Output for StoreWriter {
 }
 
 impl StoreWriter {
-    fn stamp(&self, offset: Offset) -> Stamp {
-        let PreviousRecord { timestamp_us, term } = self.previous;
-        Stamp { offset, term, timestamp_us: Some(timestamp_us), ..Stamp::default() }
-    }
-
     fn flush_if_full(&mut self) -> io::Result<()> {
         if self.buffer.len() >= WRITE_BLOCK_BYTES { self.flush() } else { Ok(()) }
     }

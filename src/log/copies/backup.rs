@@ -50,7 +50,6 @@ use crate::log::base::types::{
     DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
 };
 use crate::log::catalog::{Baselines, Catalog, LogEntry, StoredFeature};
-use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::copies::receiver::Receiver;
 use crate::log::handles::catalog_reader::existing_dir;
 use crate::log::handles::log_set::LogSet;
@@ -58,8 +57,8 @@ use crate::log::log::Log;
 use crate::log::single::bounds::Bounds;
 use crate::log::single::transactions::Outcomes;
 
-/// The most missing records that a backup can mark as lost, with one tombstone for each.
-pub(crate) const MAX_GAP_RECORDS: u64 = MAX_TOMBSTONES;
+/// The most missing records that a backup can mark as lost.
+pub(crate) const MAX_GAP_RECORDS: u64 = 100_000_000;
 
 /// The directory of a backup, locked against other writers.
 #[derive(Debug)]
@@ -219,7 +218,7 @@ impl BackupDir {
         })
     }
 
-    /// Takes over the baselines of a source whose packs have counts, so that the backup's new packs get counts, too.
+    /// Takes over the baselines of a source, which limit what its old records count in any copy.
     pub(crate) fn add_baselines(&self, of_source: &Baselines) -> Result<(), LogError> {
         let catalog = self.catalog()?;
         let mut baselines = catalog.baselines.clone();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::log::base::types::{LogError, Offset, max_segment_age};
-use crate::log::catalog::{Catalog, LogEntry, LogSettings, StoredFeature};
+use crate::log::catalog::{Catalog, LogEntry, LogSettings};
 use crate::log::log::Log;
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::packing::options::PackOptions;
@@ -12,12 +12,9 @@ impl Catalog {
     /// How the new packs of a log are written. Only partition 0 has to be in this catalog, unless it is `log` itself.
     pub(crate) fn pack_layout(&self, log: &LogEntry) -> PackLayout {
         let has_codec = |log: &LogEntry| log.definition.codec().is_some();
-        PackLayout {
-            has_counts: self.baselines.is_some()
-                || self.uses(StoredFeature::StagedLogs)
-                || self.uses(StoredFeature::UncompressedBatches),
-            has_large_blocks: has_codec(log) || self.first_partition_of(log).is_some_and(has_codec),
-        }
+        let has_large_blocks =
+            has_codec(log) || self.first_partition_of(log).is_some_and(has_codec);
+        PackLayout { has_large_blocks, ..PackLayout::default() }
     }
 }
 

@@ -25,7 +25,7 @@ use crate::locks::Mutex;
 use crate::log::base::format::record::Record;
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::{FileId, FileSystem, OsFileSystem};
-use crate::log::base::types::{LogError, Offset, Recovery};
+use crate::log::base::types::{GapList, LogError, Offset, Recovery};
 use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
 use crate::log::segment::own_store::{FirstFrame, FirstFrames};
 use crate::log::single::bounds::Bounds;
@@ -284,6 +284,10 @@ impl LogReader {
     #[must_use]
     pub fn segments(&self) -> Vec<SegmentInfo> {
         self.view.infos()
+    }
+
+    pub(crate) fn gaps(&self) -> GapList {
+        self.view.segments().gaps()
     }
 
     /// The size of all frames and index entries.

@@ -7,11 +7,8 @@
 //! and the higher of the two counts. The copy serves readers without the catalog, tells a `LogReader` to watch the
 //! catalog, and makes version 0.1.3 reject the log instead of showing the records.
 
-use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
-use crate::log::segment::pack::writer::PackLayout;
-use crate::log::single::reading::frames::Frames;
 
 impl Log {
     pub(crate) fn first_local(&self) -> Offset {
@@ -40,12 +37,6 @@ impl Log {
     /// Continues a log that ends among its deleted offsets after them, since new records would be hidden there. Such
     /// a log is a copy that has missed the deleted records, or has lost its end.
     pub(in crate::log) fn skip_deleted(&self) -> Result<(), LogError> {
-        let next = self.deleted_to();
-        if next <= self.append_offset() || self.refusal().is_some() {
-            return Ok(());
-        }
-        let mut gap = self.begin_pack(false, ONLY_GAPS, PackLayout::default())?;
-        gap.put_copied(&Frames { next, ..Frames::default() }, true)?;
-        self.append_pack(gap)
+        if self.refusal().is_some() { Ok(()) } else { self.skip_to(self.deleted_to()) }
     }
 }

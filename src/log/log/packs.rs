@@ -17,6 +17,7 @@ use crate::log::segment::own_store::FirstFrame;
 use crate::log::segment::pack::Pack;
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::packing::control::PassControl;
+use crate::log::single::packing::merge::GapPolicy;
 use crate::log::single::packing::new_pack::NewPack;
 use crate::log::single::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
 use crate::log::single::packing::pass::PackPass;
@@ -85,9 +86,10 @@ impl Log {
         PackStatus::starting_at(&self.view, self.committed.first_local())
     }
 
-    /// The newest timestamp of the pack at `base`, whose record may be gone. `None` for a plain segment.
+    /// The newest timestamp of the pack at `base`, whose record may be gone. `None` for a plain segment, and for a pack
+    /// that has never had a record.
     pub(crate) fn pack_timestamp_us(&self, base: Offset) -> Option<u64> {
-        self.view.pack_timestamp_us(base)
+        self.view.pack_timestamp_us(base).filter(|time_us| *time_us > 0)
     }
 
     pub(super) fn swap(
@@ -176,13 +178,12 @@ impl Log {
         NewPack::create(&self.dir, head, layout)
     }
 
-    /// Leaves the offsets up to `next` empty, durably, unless the log has reached that. The gap has no timestamp, so
-    /// retention counts its age from now on, and not from the last record's time.
-    pub(in crate::log) fn skip_to(&self, next: Offset) -> Result<(), LogError> {
+    /// Leaves the offsets up to `next` empty, durably, unless the log has reached that.
+    pub(crate) fn skip_to(&self, next: Offset) -> Result<(), LogError> {
         if next <= self.append_offset() {
             return Ok(());
         }
-        let mut gap = self.begin_untimed_pack(false, ONLY_GAPS, PackLayout::default())?;
+        let mut gap = self.begin_untimed_pack(false, ONLY_GAPS, PackLayout::GAP)?;
         gap.put_copied(&Frames { next, ..Frames::default() }, true)?;
         self.append_pack(gap)
     }
@@ -192,8 +193,9 @@ impl Log {
         &self,
         start: Offset,
         layout: PackLayout,
+        gaps: GapPolicy,
     ) -> Result<(), LogError> {
-        while self.merge_once(start..Offset(u64::MAX), layout)? {}
+        while self.merge_once(start..Offset(u64::MAX), layout, gaps)? {}
         Ok(())
     }
 
@@ -208,16 +210,21 @@ impl Log {
             return Ok(false);
         }
         // The first segment may be the gap before the log's start, which has to stay removable.
-        self.merge_once(self.view.first_local().next()..before, layout)
+        self.merge_once(self.view.first_local().next()..before, layout, GapPolicy::Keep)
     }
 
     /// Makes one pack of small sealed segments within a range. Returns `false` if no merge is due.
-    fn merge_once(&self, range: Range<Offset>, layout: PackLayout) -> Result<bool, LogError> {
+    fn merge_once(
+        &self,
+        range: Range<Offset>,
+        layout: PackLayout,
+        gaps: GapPolicy,
+    ) -> Result<bool, LogError> {
         let _packing = self.packing.lock();
         let mut sealed = Vec::from_iter(self.view.segments().iter().cloned());
         sealed.pop();
         sealed.retain(|segment| segment.base >= range.start && segment.next() <= range.end);
-        let Some(inputs) = merge::choose(&sealed) else { return Ok(false) };
+        let Some(inputs) = merge::choose(&sealed, gaps) else { return Ok(false) };
         let mut new = merge::write(&self.dir, inputs, layout, unix_micros())?;
         let pack = new.finish()?;
         self.swap(inputs, &new, &pack)

@@ -24,6 +24,10 @@ impl Segment {
         Segment { files: FileSlot::keeping(Arc::new(OpenFiles::of_pack(pack))), ..segment }
     }
 
+    pub(in crate::log) fn is_gap(&self) -> bool {
+        self.pack.as_ref().is_some_and(|head| head.is_gap())
+    }
+
     /// Whether it is a compressed pack.
     pub(in crate::log) fn is_compressed(&self) -> bool {
         self.pack.as_ref().is_some_and(|head| head.is_compressed)

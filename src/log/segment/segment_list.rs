@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use crate::log::base::types::Offset;
+use crate::log::base::types::{GapList, Offset};
 use crate::log::segment::Segment;
 
 /// The most segments in a chunk. A change to a list of 100,000 then copies 400 references to
@@ -31,6 +31,15 @@ impl From<Vec<Arc<Segment>>> for SegmentList {
 impl SegmentList {
     pub(in crate::log) fn iter(&self) -> impl Iterator<Item = &Arc<Segment>> {
         self.chunks.iter().flat_map(|chunk| chunk.iter())
+    }
+
+    /// All segments but the gaps. Rules about records, their sizes and their compaction go by these.
+    pub(in crate::log) fn without_gaps(&self) -> impl Iterator<Item = &Arc<Segment>> {
+        self.iter().filter(|segment| !segment.is_gap())
+    }
+
+    pub(in crate::log) fn gaps(&self) -> GapList {
+        self.iter().filter(|segment| segment.is_gap()).map(|gap| gap.base..gap.next()).collect()
     }
 
     pub(in crate::log) fn first(&self) -> Option<&Arc<Segment>> {
@@ -88,7 +97,7 @@ impl SegmentList {
 
     /// Records may have been removed for successors below this offset.
     pub(in crate::log) fn compacted_to(&self) -> Offset {
-        self.iter().map(|segment| segment.compacted_to()).max().unwrap_or_default()
+        self.without_gaps().map(|segment| segment.compacted_to()).max().unwrap_or_default()
     }
 
     pub(in crate::log) fn push(&mut self, segment: Arc<Segment>) {

@@ -35,7 +35,7 @@ impl RetainedLog for Arc<Log> {
     }
 
     fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
-        timestamps(offsets, |offset| self.read(offset))
+        timestamps_of_open(self, offsets)
     }
 
     fn seal(&self) -> Result<(), LogError> {
@@ -92,6 +92,37 @@ fn the_records_of_a_quiet_log_expire_within_a_quarter_more_than_their_age() {
         assert!((minute.min(20)..=26).contains(&oldest_minutes), "{oldest_minutes} at {minute}");
         assert!(log.segments().len() <= 6, "at {minute}");
     }
+}
+
+#[test]
+fn a_gap_has_no_age_and_goes_only_with_the_first_record_after_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = open(&dir);
+    append(&log, NOW_US);
+    // The machine's clock is decades behind the record's time.
+    log.skip_to(Offset(1000)).expect("a gap");
+    let mut enforcer = enforcer(&log, MINUTES_5, None);
+    for (minute, lowest) in [(1, 0), (6, 1), (20, 1)] {
+        check_at(&mut enforcer, NOW_US + minute * MINUTE_US);
+        assert_eq!(log.lowest_offset(), Offset(lowest), "at minute {minute}");
+    }
+    append(&log, NOW_US + 20 * MINUTE_US);
+    for (minute, lowest) in [(24, 1), (26, 1001)] {
+        check_at(&mut enforcer, NOW_US + minute * MINUTE_US);
+        assert_eq!(log.lowest_offset(), Offset(lowest), "at minute {minute}");
+    }
+}
+
+#[test]
+fn a_limit_of_size_keeps_a_gap_whose_next_record_stays() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = open(&dir);
+    append(&log, NOW_US);
+    log.skip_to(Offset(1000)).expect("a gap");
+    append(&log, NOW_US);
+    let (mut enforcer, _, retention) = enforcer(&log, None, Some(1));
+    enforcer.tick(&log, retention, KeepFrom { for_size: Offset(1000), ..FITS });
+    assert_eq!(log.lowest_offset(), Offset(1));
 }
 
 #[test]

@@ -63,7 +63,7 @@ fn an_inflated_copy_loses_records_only_as_new_ones_arrive() {
 }
 
 #[test]
-fn records_count_no_more_on_a_node_that_has_packed_them_before_it_got_the_baselines() {
+fn records_count_no_more_on_a_node_that_has_packed_them_without_a_count() {
     let settings = LogSettings { compress: Some(true), ..LogSettings::default() };
     let [leader, slow] = [(); 2].map(|()| Partition::create(settings, false));
     // A batch is stored as it came only if its records don't compress to almost nothing.
@@ -76,7 +76,9 @@ fn records_count_no_more_on_a_node_that_has_packed_them_before_it_got_the_baseli
     let n_bytes = Baseline::bytes_of(&leader.log.segments());
     let baseline = Baseline { offsets: Offset(0)..Offset(100), n_bytes, legacy_limit: None };
     leader.pack(false);
-    slow.log.pack(&PackOptions { compress: true, ..PackOptions::default() }).unwrap();
+    let mut of_older_version = PackOptions { compress: true, ..PackOptions::default() };
+    of_older_version.layout.omits_count = true;
+    slow.log.pack(&of_older_version).unwrap();
     let [counted, inflated] = [leader, slow].map(|node| node.log.segment_sizes()[0].count);
     assert!(inflated > counted, "the pack is larger than its stored batch");
     assert_eq!(baseline.lower(&baseline.offsets, inflated, 0), counted);

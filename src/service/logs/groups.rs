@@ -1,6 +1,7 @@
 //! The calls about consumer groups. They need only the catalog, so every node serves them, with or without a coordinator.
 
 use super::backend::LogRef;
+use super::bucket::retention::offsets_and_gaps;
 use super::service::Logs;
 use crate::log::{
     Change, Destination, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary, LogEntry,
@@ -37,7 +38,7 @@ impl Logs {
         let limit = limit.unwrap_or(MAX_PAGE_GROUPS).min(MAX_PAGE_GROUPS) as usize;
         let catalog = self.backend.read_barrier().await?;
         self.query_table(move |table| {
-            let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
+            let offsets_of = |entry: &LogEntry| offsets_and_gaps(table, entry);
             let is_visible = |topic: &LogName| caller.may_see_offsets(topic);
             let mut reader = GroupReader::new(&catalog, &offsets_of, &is_visible);
             let is_never_visible = |_: &LogName| false;
@@ -62,7 +63,7 @@ impl Logs {
     ) -> Result<GroupStatus, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
         self.query_table(move |table| {
-            let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
+            let offsets_of = |entry: &LogEntry| offsets_and_gaps(table, entry);
             let is_visible = |topic: &LogName| caller.may_see_offsets(topic);
             Ok(GroupReader::new(&catalog, &offsets_of, &is_visible).status(&name)?)
         })
@@ -91,7 +92,7 @@ impl Logs {
             if !options.dry_run {
                 self.backend.sync_before(&entry.name, entry.id, offset).await?;
             }
-            plan.add(entry, offset, log.append_offset());
+            plan.add(entry, offset, log.append_offset(), &self.gaps_of(entry).await?);
         }
         let (change, reset) = plan.finish();
         if !options.dry_run {

@@ -80,9 +80,9 @@ const TICK: Duration = Duration::from_secs(1);
 const CHECKPOINT_PAUSE_FACTOR: u32 = 10;
 
 /// For how many ticks the first pass of a log with a size limit waits for the leader to store the baselines. Before
-/// that, its packs would get no counts, and so pass for those of an older version. The wait is bounded, since
+/// that, its new packs would hide that an older version has packed those records. The wait is bounded, since
 /// a leader may never store them.
-const MAX_TICKS_FOR_COUNTS: u32 = 3;
+const MAX_TICKS_FOR_BASELINES: u32 = 3;
 
 /// How a server packs its logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,7 +120,7 @@ struct Packer {
     /// The earliest time at which a node may take another checkpoint for a pass.
     next_checkpoint: Instant,
     /// Whether the catalog had baselines at the start of this tick.
-    has_counts: bool,
+    has_baselines: bool,
 }
 
 /// What the packer remembers of one log.
@@ -131,7 +131,7 @@ struct LogState {
     keep_from: KeepFrom,
     /// Whether the last failure was damage. Urgent passes then go on, since they still pack the newer segments.
     has_met_damage: bool,
-    n_ticks_without_counts: u32,
+    n_waited_ticks: u32,
 }
 
 /// Starts the packer. It gets a thread of its own, so that a long pass doesn't delay retention.
@@ -144,7 +144,7 @@ pub(crate) fn start_packer(
 ) -> io::Result<()> {
     let next_checkpoint = Instant::now();
     let mut packer =
-        Packer { table, config, hold_bytes, temporary, next_checkpoint, has_counts: false };
+        Packer { table, config, hold_bytes, temporary, next_checkpoint, has_baselines: false };
     let mut states = BTreeMap::new();
     let mut merger = ChunkMerger::default();
     background.start("proglog-pack", TICK, move || {
@@ -161,7 +161,7 @@ impl Packer {
             served.removals.note(&catalog);
         }
         let table = Arc::clone(&self.table);
-        self.has_counts = catalog.baselines.is_some();
+        self.has_baselines = catalog.baselines.is_some();
         let does_any_compress = table.does_any_member_compress();
         let mut previous = std::mem::take(states);
         for entry in catalog.logs() {
@@ -286,8 +286,7 @@ impl Packer {
         policy: Policy,
         state: &mut LogState,
     ) -> Result<(), LogError> {
-        let LogState { schedule, urgency, keep_from, has_met_damage, n_ticks_without_counts } =
-            state;
+        let LogState { schedule, urgency, keep_from, has_met_damage, n_waited_ticks } = state;
         let lacks_space = run::lacks_space(&*self.table, log);
         if schedule.lacked_space && !lacks_space {
             self.table.backlogs().update(entry.id, |backlog| backlog.is_stuck = false);
@@ -307,10 +306,10 @@ impl Packer {
             return Ok(());
         }
         if policy.size_limit.is_some()
-            && !self.has_counts
-            && *n_ticks_without_counts < MAX_TICKS_FOR_COUNTS
+            && !self.has_baselines
+            && *n_waited_ticks < MAX_TICKS_FOR_BASELINES
         {
-            *n_ticks_without_counts += 1;
+            *n_waited_ticks += 1;
             return Ok(());
         }
 

@@ -15,7 +15,8 @@ use super::backend::LogTable;
 use super::bucket::retention::{WholeLog, seal_for_eviction};
 use super::catalog_space::SpaceWarning;
 use super::rollback::RollbackWarning;
-use crate::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
+use crate::log::SegmentInfo;
+use crate::retention::enforcer::{KeepFrom, RetainedLog, RetentionEnforcer, TICK};
 use crate::retention::size::SizeRule;
 use crate::service::audit::{Actor, Event, Summary};
 use crate::service::{Background, Retention};
@@ -79,6 +80,7 @@ pub(crate) fn start_retention(
                 let for_size = size.keep_from(limited, retention.max_bytes.map(rule_for));
 
                 let start = log.offsets().start.max(entry.deleted_to);
+                let gaps = SegmentInfo::gaps_in(&whole.segments());
                 if term.is_some() && table.leading_term() == term {
                     enforcer.tick(
                         &whole,
@@ -88,7 +90,7 @@ pub(crate) fn start_retention(
                 }
                 if enforcer.removed_to > start {
                     *removed.entry(entry.name.topic()).or_default() +=
-                        enforcer.removed_to.since(start);
+                        gaps.n_records(start..enforcer.removed_to);
                 }
             }
 

@@ -6,12 +6,14 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 use super::backend::{Backend, LogTable};
+use super::bucket::retention::{gaps_of, offsets_and_gaps};
 use super::handle::LogHandle;
 use super::retention::size_limit_status;
 use crate::error::StableCode;
 use crate::log::{
-    Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
-    LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange, describe_hole,
+    Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, GapList,
+    LogEntry, LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange,
+    describe_hole,
 };
 use crate::service::ServiceError;
 
@@ -98,10 +100,15 @@ impl Logs {
         }
     }
 
-    /// The bytes that packing saves in this server's copy of the default log. Needs no leader.
-    pub(crate) async fn saved_in_default_log(&self) -> Result<u64, ServiceError> {
-        let packs = self.query_table(|table| Ok(pack_status(table, &LogEntry::default()))).await?;
-        Ok(packs.map_or(0, |packs| packs.saved_bytes()))
+    /// The saved bytes and the gaps in this server's copy of the default log. Needs no leader.
+    pub(crate) async fn packs_of_default_log(&self) -> Result<LogSummary, ServiceError> {
+        self.query_table(|table| {
+            let entry = LogEntry::default();
+            let saved_bytes = pack_status(table, &entry).map_or(0, |packs| packs.saved_bytes());
+            let (_, gaps) = offsets_and_gaps(table, &entry).unwrap_or_default();
+            Ok(LogSummary { saved_bytes, gaps, ..LogSummary::default() })
+        })
+        .await
     }
 
     /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
@@ -168,7 +175,13 @@ impl Logs {
         let catalog = self.backend.read_barrier().await?;
         let entry = find(&catalog, name, id)?;
         let next = Arc::clone(&self.backend).log(name, entry.id).await?.append_offset();
-        Ok(CursorStatus::list(entry, only.as_deref(), next).map_err(LogError::from)?)
+        let gaps = self.gaps_of(entry).await?;
+        Ok(CursorStatus::list(entry, only.as_deref(), next, &gaps).map_err(LogError::from)?)
+    }
+
+    pub(crate) async fn gaps_of(&self, log: &LogEntry) -> Result<GapList, ServiceError> {
+        let log = log.clone();
+        self.query_table(move |table| Ok(offsets_and_gaps(table, &log)?.1)).await
     }
 
     /// Sets cursors of any logs, all or none.
@@ -187,7 +200,33 @@ impl Logs {
             bound.push((name, id, update));
         }
         drop(catalog);
-        self.commit(Change::SetCursors(bound)).await
+        let logs = Vec::from_iter(bound.iter().map(|(name, id, _)| (name.clone(), *id)));
+        let cursors = self.commit(Change::SetCursors(bound)).await?;
+        Ok(self.without_gaps_in_lag(cursors, logs).await)
+    }
+
+    /// A commit knows only where each cursor's log ends. The cursors are stored by now, so this must not fail.
+    async fn without_gaps_in_lag(
+        &self,
+        mut cursors: Vec<CursorStatus>,
+        logs: Vec<(LogName, LogId)>,
+    ) -> Vec<CursorStatus> {
+        if cursors.iter().all(|status| status.lag == 0) {
+            return cursors;
+        }
+        let found = self.query_table(move |table| {
+            let catalog = table.catalog()?;
+            let of_log = |(name, id): &(LogName, LogId)| {
+                offsets_and_gaps(table, catalog.find(name, Some(*id)).ok()?).ok()
+            };
+            Ok(Vec::from_iter(logs.iter().map(of_log)))
+        });
+        for (status, found) in cursors.iter_mut().zip(found.await.unwrap_or_default()) {
+            let offset = status.cursor.offset;
+            let (_, gaps) = found.unwrap_or_default();
+            status.lag = gaps.n_records(offset..offset.plus(status.lag));
+        }
+        cursors
     }
 
     /// Deletes a cursor.
@@ -295,6 +334,7 @@ pub(super) fn summary(
                 lowest,
                 first_local: log.first_local().max(lowest),
                 append_offset: log.offsets().end,
+                gaps: gaps_of(table, &*log, entry.id),
                 backlog: table.backlogs().get(entry.id).describe(entry.settings.compact),
                 ..summary
             };

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
+use super::bucket::retention::offsets_and_gaps;
 use super::restore::staged_sizes;
 use super::transactions::coordinator::TransactionCoordinator;
 use crate::log::{Catalog, Cursor, GroupReader, LogEntry};
@@ -60,8 +61,8 @@ fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetSt
 
     let mut cursors = Vec::new();
     for entry in catalog.logs().filter(|entry| entry.cursors().next().is_some()) {
-        let Ok(next) = table.log(entry).map(|log| log.offsets().end) else { continue };
-        let lag = |cursor: &Cursor| next.0.saturating_sub(cursor.offset.0);
+        let Ok((offsets, gaps)) = offsets_and_gaps(table, entry) else { continue };
+        let lag = |cursor: &Cursor| gaps.n_records(cursor.offset..offsets.end);
         cursors.extend(entry.cursors().map(|cursor| (lag(cursor), &entry.name, cursor)));
     }
     cursors.sort_by_key(|(lag, ..)| Reverse(*lag));
@@ -126,7 +127,7 @@ fn transaction_stats(catalog: &Catalog, coordinator: &TransactionCoordinator) ->
 
 /// The metrics of groups by topic. Groups with members come first, so that abandoned ones never displace them.
 fn group_stats(table: &dyn LogTable, catalog: &Catalog) -> Vec<GroupStats> {
-    let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
+    let offsets_of = |entry: &LogEntry| offsets_and_gaps(table, entry);
     let mut reader = GroupReader::new(catalog, &offsets_of, &|_| true);
     let mut stats = Vec::new();
     for name in catalog.group_names("") {

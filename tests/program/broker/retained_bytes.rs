@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use proglog::testing::log::{LogName, pack_without_counts};
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -116,7 +117,7 @@ fn start_upgraded(is_packed: bool) -> Broker {
         .assert()
         .success();
     if is_packed {
-        run_in(&dir, &format!("pack --log {TOPIC}"));
+        pack_without_counts(&dir, &LogName::new(TOPIC).expect("a name")).expect("a pack");
     }
     Broker(block_on(servers.start_first(1)))
 }

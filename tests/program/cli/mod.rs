@@ -68,6 +68,7 @@ mod dev;
 mod directories;
 mod exposure;
 mod filters;
+mod gaps;
 mod group_reads;
 mod groups;
 mod growth;

@@ -8,6 +8,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
+use proglog::testing::log::{LogName, pack_without_counts};
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -42,8 +43,8 @@ fn removed_by_retention(lowest: u64, end: u64) -> String {
 enum Setup {
     /// Segments roll and merge all the time, and retention removes the oldest.
     SmallSegments,
-    /// The size limit is far below one segment, which never fills up. The log has a pack before any server has
-    /// seen it, so the limit counts as one from before version 0.1.5, and must not remove anything.
+    /// The size limit is far below one segment, which never fills up. The first server finds a pack without a
+    /// count, so the limit is old, and must not remove anything.
     TinyLimit,
     /// Small segments without a limit, on a disk that is nearly full while they are packed.
     SmallDisk,
@@ -271,7 +272,11 @@ fn run_rounds(setup: Setup) {
     run.place.run(&format!("logs create {LOG} --compact --compress {limits}")).success();
     if setup == Setup::TinyLimit {
         run.append(10);
-        run.place.run("pack").success();
+        pack_without_counts(&run.place.log(), &LogName::new(LOG).expect("a name")).expect("a pack");
+        let server = run.place.serve();
+        let info = format!("--log {LOG} info --server {}", server.grpc);
+        wait_until("the limit is old", || run.place.run(&info).stdout.contains("the limit is old"));
+        server.stop(Signal::TERM);
     }
     for number in 0..n_rounds {
         run.round(number);

@@ -18,6 +18,7 @@ use super::directories::{assert_responds_as_released, copy_of, proglog, serve, v
 use super::format_5::{assert_cluster_opens, run};
 use super::format_7::{assert_continues, assert_shows};
 use super::server::call;
+use crate::waiting::wait_until;
 
 const RESPONSES: &str = "0.1.9/standalone.json";
 
@@ -85,6 +86,21 @@ fn the_compressed_log_of_a_pipe_opens_whole_and_goes_on_rotating() {
     let kept = run(&mut proglog(dir.path(), "read"));
     assert!(lines(1188..=9000).ends_with(&kept) && !kept.is_empty(), "{kept}");
     assert_eq!(verify(dir.path()), Some(0));
+}
+
+#[test]
+fn packs_without_a_count_make_a_limit_old_and_the_pipe_says_so_until_it_is_lowered() {
+    let dir = copy_of("0.1.9/pipe");
+    let server = serve(dir.path(), "--retain-bytes 24KiB");
+    wait_until("the server has stored its baselines", || dir.path().join("logs/catalog").exists());
+    assert_eq!(server.stop(Signal::TERM).0, Some(0));
+
+    for (limit, is_old) in [("24KiB", true), ("23KiB", false)] {
+        let pipe = proglog(dir.path(), &format!("append --retain-bytes {limit}"));
+        let ended = assert_cmd::Command::from_std(pipe).write_stdin("line\n").assert().success();
+        let said = String::from_utf8_lossy(&ended.get_output().stderr);
+        assert_eq!(said.matches("size limit is old").count(), usize::from(is_old), "{said}");
+    }
 }
 
 #[test]

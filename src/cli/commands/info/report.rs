@@ -135,7 +135,7 @@ impl Info {
             next_offset: stable.0,
             append_offset: log.append_offset().0,
             stop: log.stop(),
-            records: stable.since(lowest),
+            records: log.gaps().n_records(lowest..stable),
             removed: packs.n_removed,
             is_compacted: packs.was_compacted(),
             first_time: if first_readable == lowest {

@@ -44,6 +44,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         other_logs,
         applied_settings,
         first_local_offset: (summary.first_local > summary.lowest).then_some(summary.first_local.0),
+        records: summary.gaps.n_records(status.lowest..status.next),
         removed: summary.n_removed,
         is_compacted: summary.settings.compact,
         saved_bytes: summary.saved_bytes,

@@ -224,7 +224,7 @@ impl Group<'_> {
         );
         let offsets: Option<u64> = self.logs.iter().map(|log| self.n_older(log, age)).sum();
         if let Some(n_older) = offsets {
-            let n_all = self.logs.iter().map(|log| log.next.since(log.lowest)).sum();
+            let n_all = self.logs.iter().map(LogSummary::n_records).sum();
             description += &format!(": at present {n_older} of {}", counted(n_all, "offset"));
         }
         Some(Removal { setting: "retain_age", description, offsets })
@@ -240,7 +240,7 @@ impl Group<'_> {
         }
         let spec = OffsetSpec::Times { from: Some(TimePoint::Ago(age)), to: None };
         let first_newer = self.target.resolve(&entry_of(log), spec).ok()?.from;
-        Some(first_newer.0.min(log.next.0).saturating_sub(log.lowest.0))
+        Some(log.gaps.n_records(log.lowest..first_newer.min(log.next)))
     }
 
     fn by_size(&self, limit: Option<u64>) -> Option<Removal> {

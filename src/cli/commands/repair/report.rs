@@ -320,6 +320,9 @@ impl<'a> StepDocument<'a> {
             RepairStep::AcceptLostStart { offsets } => {
                 ("accept_lost_start", offsets.start, Some(offsets.start.0), last(offsets.end), None)
             }
+            RepairStep::LeaveGap { offsets } => {
+                ("leave_gap", offsets.start, Some(offsets.start.0), last(offsets.end), None)
+            }
             RepairStep::AcceptUnknownOutcomes => {
                 ("accept_unknown_outcomes", Offset(0), None, None, None)
             }

@@ -122,7 +122,7 @@ fn content_of(reader: &CatalogReader, copy: &TopicCopy) -> Result<Content, LogEr
     let mut content = Content::default();
     for log in &copy.logs {
         let log = reader.read(log)?;
-        content.n_offsets += log.append_offset().since(log.first_readable());
+        content.n_offsets += log.gaps().n_records(log.first_readable()..log.append_offset());
         content.newest_us = content.newest_us.max(log.ends()?.last_timestamp_us);
     }
     Ok(content)

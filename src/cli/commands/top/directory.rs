@@ -170,7 +170,7 @@ mod tests {
 
     fn segment(base: u64, store_bytes: u64) -> SegmentInfo {
         let offset = Offset(base);
-        SegmentInfo { base_offset: offset, next_offset: offset, store_bytes, index_bytes: 0 }
+        SegmentInfo::new(offset..offset, store_bytes, 0)
     }
 
     #[test]

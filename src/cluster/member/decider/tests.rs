@@ -190,12 +190,7 @@ async fn the_decider_keeps_no_aborts() {
 async fn a_trim_stops_at_the_stable_offset() {
     let dir = tempfile::tempdir().unwrap();
     let decider = &mut decider_after(dir.path(), [plain(), join(), produce(1, 0), plain()]).await;
-    let segment = |base| SegmentInfo {
-        base_offset: Offset(base),
-        next_offset: Offset(base + 1),
-        store_bytes: 1,
-        index_bytes: 1,
-    };
+    let segment = |base| SegmentInfo::new(Offset(base)..Offset(base + 1), 1, 1);
     let trim = Request::Trim {
         log: log(),
         before: Offset(3),

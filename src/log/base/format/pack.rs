@@ -71,7 +71,7 @@ pub(in crate::log) struct PackHead {
     pub(in crate::log) purged_to: Offset,
     pub(in crate::log) aging: Aging,
     /// The bytes that the pack counts towards size limits: its size, or the counts of its inputs if those are less. So
-    /// no copy or rewrite makes records count more. `None` stands for the size, in a pack that version 0.1.4 can read.
+    /// no copy or rewrite makes records count more. `None` stands for the size, in a pack of an older version.
     pub(in crate::log) count: Option<u64>,
 }
 
@@ -86,6 +86,12 @@ impl PackHead {
     /// The offset below which the pack has no superseded record.
     pub(in crate::log) fn clean_to(&self) -> Offset {
         if self.n_records == 0 { Offset(u64::MAX) } else { self.compacted_to.max(self.base) }
+    }
+
+    /// Whether the pack is a *gap*: it has no record, and compaction isn't the reason. Its offsets were never used, or
+    /// else they are lost, which only its blocks tell.
+    pub(in crate::log) fn is_gap(&self) -> bool {
+        self.n_records == 0 && self.compacted_to == ONLY_GAPS
     }
 
     /// Whether some of its offsets have no record.

@@ -50,7 +50,7 @@ pub enum LogError {
     /// Compaction has removed the record.
     #[error(
         "the record at offset {offset} was removed by compaction, because its key has a newer record or was deleted; \
-         or the log was copied with a gap there, as from Kafka"
+         or the log has a gap there, as after a promotion or in a copy of Kafka"
     )]
     Compacted {
         /// The offset that was requested.
@@ -157,20 +157,6 @@ pub enum LogError {
     /// The batch has no record, so there is no offset to return.
     #[error("the batch holds no record")]
     EmptyBatch,
-    /// More records are missing between two segments than a repair replaces by tombstones. Probably a file has the
-    /// wrong name.
-    #[error(
-        "{n_lost} records are missing between segment {segment} and segment {next}, too many for a repair: check whether \
-         {next}.store belongs to this log, and move it away if it doesn't"
-    )]
-    GapTooWide {
-        /// Base offset of the segment before the gap.
-        segment: Offset,
-        /// Base offset of the segment after the gap.
-        next: Offset,
-        /// The number of missing offsets.
-        n_lost: u64,
-    },
     /// The highest offset is taken, so nothing more can be appended.
     #[error("the log has no offsets left: the next one is {next}")]
     NoOffsetsLeft {
@@ -454,7 +440,6 @@ impl LogError {
             LogError::ReservedType { .. } => StableCode::ReservedType,
             LogError::KeyRequired { .. } => StableCode::KeyRequired,
             LogError::EmptyBatch => StableCode::EmptyBatch,
-            LogError::GapTooWide { .. } => StableCode::GapTooWide,
             LogError::NoOffsetsLeft { .. } => StableCode::NoOffsetsLeft,
             // A lost store isn't `damaged`, because a backup would then take its complete copy for an incomplete one.
             LogError::Failed { .. } | LogError::StoreLost { .. } => StableCode::Failed,
@@ -530,9 +515,6 @@ impl LogError {
             }
             LogError::ReservedType { record_type } => vec![("type", u64::from(*record_type))],
             LogError::KeyRequired { record } => vec![("record", *record)],
-            LogError::GapTooWide { segment, next, n_lost } => {
-                vec![("segment", segment.0), ("next", next.0), ("lost", *n_lost)]
-            }
             LogError::NoOffsetsLeft { next } => vec![("next", next.0)],
             LogError::DiskHangs { seconds } => vec![("seconds", *seconds)],
             LogError::Damaged { n_findings, .. } => vec![("findings", *n_findings)],

@@ -61,8 +61,8 @@ impl Catalog {
         Catalog { baselines: self.baselines_for_copies(), ..catalog }
     }
 
-    /// The baselines that a copy takes over, which make its packs have counts. Copies of uncompressed batches need
-    /// counts at once, but a server stores its baselines only at its next check of retention.
+    /// The baselines that a copy takes over, without which version 0.1.9 writes no counts there. Copies of
+    /// uncompressed batches need counts at once, but a server may not have stored its baselines yet.
     pub(crate) fn baselines_for_copies(&self) -> Option<Baselines> {
         let has_batches = self.features.contains(StoredFeature::UncompressedBatches);
         self.baselines.clone().or_else(|| has_batches.then(Baselines::default))

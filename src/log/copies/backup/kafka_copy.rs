@@ -14,6 +14,7 @@ use crate::log::base::format::record::TYPE_LOST;
 use crate::log::base::format::stored_batch::StorableRecords;
 use crate::log::base::types::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogError, Offset};
 use crate::log::catalog::LogEntry;
+use crate::log::single::packing::merge::GapPolicy;
 use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::writing::writer::unix_micros;
@@ -249,7 +250,11 @@ impl KafkaCopy {
     ) -> Result<(), LogError> {
         self.end_pack()?;
         if self.copy.log().pack_status().n_packs > 0 {
-            self.copy.log().merge_small_segments(Offset(0), self.copy.receiver.layout)?;
+            self.copy.log().merge_small_segments(
+                Offset(0),
+                self.copy.receiver.layout,
+                GapPolicy::Merge,
+            )?;
         }
         self.copy.pack(entry, may_compact && self.copy.is_dirty(), unix_micros(), is_stopped)
     }

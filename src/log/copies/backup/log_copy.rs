@@ -10,11 +10,12 @@ use crate::log::base::format::frame::{self, Stamp};
 use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::{NewRecord, TYPE_LOST};
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
-use crate::log::base::types::{LogError, Offset};
+use crate::log::base::types::{GapList, LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::copies::receiver::Receiver;
 use crate::log::log::Log;
 use crate::log::single::bounds::{Bounds, lost_start_damage};
+use crate::log::single::packing::merge::GapPolicy;
 use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::single::reading::frames::{FrameForm, Frames, tag_before};
 use crate::log::single::transactions::{Numbers, Outcomes};
@@ -85,6 +86,10 @@ impl LogCopy {
 
     pub(crate) fn offsets(&self) -> Range<Offset> {
         self.log().first_local()..self.receiver.next()
+    }
+
+    pub(crate) fn gaps(&self) -> GapList {
+        self.log().view().segments().gaps()
     }
 
     /// The form in which the copy wants its source's frames.
@@ -243,6 +248,7 @@ impl LogCopy {
             log.merge_small_segments(
                 start.max(self.marked_at.unwrap_or_default()).max(self.deleted_to()),
                 self.receiver.layout,
+                GapPolicy::Keep,
             )?;
         }
 

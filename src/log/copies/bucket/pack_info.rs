@@ -42,6 +42,11 @@ impl PackInfo {
         self.base..self.end
     }
 
+    /// Whether the pack has no records.
+    pub(crate) const fn is_gap(&self) -> bool {
+        self.frame_bytes == 0
+    }
+
     /// The size of the pack once its records are evicted. They then wait for no pass.
     pub(crate) fn size(&self) -> SegmentSize {
         SegmentSize {

@@ -129,7 +129,7 @@ impl SourceLog {
     pub(super) fn size_in(&self, reader: &LogReader) -> u64 {
         let start = self.restored.offsets.start;
         let size = |segment: &SegmentInfo| {
-            let SegmentInfo { base_offset, next_offset, store_bytes, index_bytes } = *segment;
+            let SegmentInfo { base_offset, next_offset, store_bytes, index_bytes, .. } = *segment;
             let n_restored = next_offset.since(start.max(base_offset).min(next_offset));
             share(store_bytes + index_bytes, n_restored, next_offset.since(base_offset))
         };
@@ -170,9 +170,12 @@ pub(super) fn lowered(baseline: Option<&Baseline>, offsets: &Range<Offset>, coun
 fn baseline_of(catalog: &Catalog, entry: &LogEntry, reader: &LogReader) -> Option<Baseline> {
     match &catalog.baselines {
         Some(baselines) => baselines.get(entry.id).cloned(),
-        None if reader.pack_status().n_packs == 0 => None,
+        None if !reader.pack_status().has_uncounted => None,
         None => Some(Baseline {
-            offsets: reader.segments().first()?.base_offset..reader.append_offset(),
+            offsets: Baseline::offsets_of(
+                &reader.segments(),
+                reader.segments().first()?.base_offset,
+            ),
             n_bytes: u64::MAX,
             legacy_limit: entry.settings.size_limit(None),
         }),

@@ -3,7 +3,6 @@
 use std::ops::Range;
 
 use super::LogReader;
-use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::types::Offset;
 use crate::log::catalog::LogEntry;
 
@@ -44,7 +43,7 @@ impl LogReader {
             if segment.base >= deleted.offsets.end {
                 continue;
             }
-            if head.compacted_to == ONLY_GAPS && head.n_records == 0 {
+            if segment.is_gap() {
                 match deleted.never_copied.last_mut() {
                     Some(last) if last.end == head.base => last.end = head.end,
                     _ => deleted.never_copied.push(head.base..head.end),

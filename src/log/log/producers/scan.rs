@@ -82,9 +82,10 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
     }
 
     let mut scan = log.scan_raw(range.start)?;
+    let gaps = log.view().segments().gaps();
     let mut finder = BatchFinder::default();
     let mut expected = range.start;
-    let mut is_whole = true;
+    let mut lost_to = None;
     while expected < range.end {
         let item = match scan.next_item(|batch| batch.end() <= range.end) {
             Some(Ok(item)) if item.offsets().start < range.end => item,
@@ -101,9 +102,10 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
 
         let offsets = item.offsets();
         if offsets.start != expected {
-            table.lose_before(offsets.start);
             finder = BatchFinder::default();
-            is_whole = false;
+        }
+        if offsets.start > gaps.skip(expected) {
+            lost_to = Some(offsets.start);
         }
         expected = offsets.end;
 
@@ -116,10 +118,16 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
         }
     }
 
-    if expected < range.end {
-        table.lose_before(range.end);
+    if gaps.skip(expected) < range.end {
+        lost_to = Some(range.end);
     }
-    Ok(is_whole && expected == range.end)
+    // A repair stores a wide range of lost records as a gap, too.
+    let discarded = scan.take_lost().into_iter().rfind(|lost| lost.start < range.end);
+    let lost_to = lost_to.max(discarded.map(|lost| lost.end.min(range.end)));
+    if let Some(offset) = lost_to {
+        table.lose_before(offset);
+    }
+    Ok(lost_to.is_none())
 }
 
 /// The bytes that the frames of a range take.

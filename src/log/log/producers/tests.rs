@@ -8,7 +8,7 @@ use super::file::SavedTable;
 use super::*;
 use crate::log::base::format::producer::ProducerStamp;
 use crate::log::base::types::{LogConfig, Offset, SyncPolicy};
-use crate::log::{Append, Log, NewRecord};
+use crate::log::{Append, Consent, Log, NewRecord, repair};
 
 fn stamp(id: u8, epoch: u16, sequence: u32) -> ProducerStamp {
     ProducerStamp { id: [id; 16], epoch, sequence }
@@ -49,6 +49,31 @@ fn a_table_is_written_and_read_as_ever() {
     let table = SavedTable::decode(&golden()).unwrap().to_table();
     let retry = table.decide(&Claim::of(stamp(1, 3, 0)), Content::of(batch.into_iter()), Offset(4));
     assert_eq!(retry, Ok(Some(Decision::Duplicate(Offset(0)))));
+}
+
+#[test]
+fn a_saved_table_survives_a_gap_but_not_lost_records() {
+    for is_lost in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let log = open(dir.path());
+        let producers = LogProducers::new(&ProducerBudget::new(0, MAX_TABLES_BYTES));
+        append(&producers, &log, stamp(1, 3, 0), &[record(b"a")]);
+        log.skip_to(Offset(5000)).unwrap();
+        log.append(&Append::new(&[record(b"b")])).unwrap();
+        log.skip_to(Offset(9000)).unwrap();
+        drop(log);
+        if is_lost {
+            let table = fs::read(dir.path().join("producers")).unwrap();
+            fs::remove_file(dir.path().join("1.store")).unwrap();
+            repair(dir.path(), Consent::AcceptLoss).unwrap();
+            fs::write(dir.path().join("producers"), table).unwrap();
+        }
+
+        let older = scan::read_older(&open(dir.path()), Offset(9000), u64::MAX).unwrap();
+        let horizon = Offset(if is_lost { 5000 } else { 0 });
+        assert_eq!((older.has_file, older.table.horizon()), (!is_lost, horizon));
+        assert_eq!(older.table.batches().len(), usize::from(!is_lost));
+    }
 }
 
 #[test]

@@ -283,9 +283,7 @@ impl Replica {
         edit: Edit,
     ) -> Result<(), LogError> {
         let dir = self.create_files(name, id)?;
-        let base_offset = Offset(0);
-        let next_offset = Offset(0);
-        let first = SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 };
+        let first = SegmentInfo::new(Offset(0)..Offset(0), 0, 0);
         let budget = &self.producer_budget;
         let log = AppliedLog::new((name.clone(), id), dir, Extent::default(), vec![first], budget);
         let mut state = self.state();

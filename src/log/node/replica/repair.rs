@@ -119,10 +119,6 @@ impl Replica {
                     return Err(RepairError::Protected(protection));
                 }
             }
-            let size_limit = entry.settings.size_limit(self.size_limit.get().copied());
-            if size_limit.is_some() && repaired.counts_more() {
-                return Err(RepairError::CountsMore);
-            }
             Ok(())
         };
 

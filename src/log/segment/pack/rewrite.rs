@@ -17,7 +17,8 @@ pub(in crate::log) fn rewrite(
     offsets: Range<Offset>,
     file: &Arc<dyn StorageFile>,
 ) -> io::Result<()> {
-    let head = PackHead { base: offsets.start, ..source.head };
+    let count = source.head.count.or(Some(source.len));
+    let head = PackHead { base: offsets.start, count, ..source.head };
     let mut writer = PackWriter::new(Arc::clone(file), head, PackLayout::default());
     writer.note_time(source.head.first_timestamp_us);
 

@@ -25,11 +25,17 @@ const WRITE_BYTES: usize = 1 << 20;
 /// How the new packs of a log are written. The default suits a log without a catalog.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PackLayout {
-    /// Whether heads have a count, which version 0.1.4 can't read.
-    pub(crate) has_counts: bool,
+    /// Whether the head goes without a count. A server would take the records of such a pack for an older version's.
+    pub(crate) omits_count: bool,
     /// Whether compressed blocks are large. In small ones, the records of a producer's batch may take five times its
     /// size.
     pub(crate) has_large_blocks: bool,
+}
+
+impl PackLayout {
+    /// The layout of a new gap, which has no records to count.
+    pub(in crate::log) const GAP: PackLayout =
+        PackLayout { omits_count: true, has_large_blocks: false };
 }
 
 /// A pack that is being written.
@@ -61,8 +67,7 @@ pub(in crate::log) struct PackWriter {
 }
 
 impl PackWriter {
-    /// Takes from `head` the base, and all that doesn't describe the records. A count in `head` is inherited, and
-    /// makes the pack have one whatever the layout says.
+    /// Takes from `head` the base, and all that doesn't describe the records. A count in `head` is inherited.
     pub(in crate::log) fn new(
         file: Arc<dyn StorageFile>,
         head: PackHead,
@@ -75,7 +80,7 @@ impl PackWriter {
             n_records: 0,
             frame_bytes: 0,
             table_position: HEAD_BYTES,
-            count: head.count.or(layout.has_counts.then_some(0)),
+            count: head.count.or((!layout.omits_count).then_some(0)),
             ..head
         };
 

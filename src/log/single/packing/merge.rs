@@ -21,9 +21,21 @@ pub(crate) const MAX_SMALL_SEGMENTS: usize = 8;
 /// record is rewritten only a few times for each such factor by which the log grows.
 const MAX_RATIO: u64 = 4;
 
+/// What a merge does with gaps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::log) enum GapPolicy {
+    /// A gap stays a segment of its own, by which retention and counts recognize it.
+    Keep,
+    /// For a copy of Kafka, which may get a gap for each marker of a transaction.
+    Merge,
+}
+
 /// Chooses the next segments to merge among the sealed segments of a log.
-pub(in crate::log) fn choose(sealed: &[Arc<Segment>]) -> Option<&[Arc<Segment>]> {
+pub(in crate::log) fn choose(sealed: &[Arc<Segment>], gaps: GapPolicy) -> Option<&[Arc<Segment>]> {
     let small_bytes = |segment: &Arc<Segment>| {
+        if segment.is_gap() && gaps == GapPolicy::Keep {
+            return None;
+        }
         let n_bytes = segment.frame_bytes().max(segment.extent().end);
         (segment.compacted_to() <= ONLY_GAPS && n_bytes <= MAX_ACTIVE_BYTES / 2).then_some(n_bytes)
     };

@@ -19,8 +19,7 @@ pub(in crate::log) fn write(
 ) -> Result<NewPack, LogError> {
     let old = input.pack.as_deref().copied().unwrap_or_default();
     let compacted_to = old.compacted_to.max(ONLY_GAPS);
-    let head =
-        PackHead { base, written_us: now_us, compacted_to, count: old.count.and(Some(0)), ..old };
+    let head = PackHead { base, written_us: now_us, compacted_to, count: None, ..old };
     let mut new = NewPack::create(dir, head, layout)?;
     new.writer.inherit(input.counted_bytes());
 

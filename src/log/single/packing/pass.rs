@@ -176,14 +176,15 @@ impl<'a> PackPass<'a> {
     /// Step 1: returns the sealed segments that end at or before `options.before`. A segment with frames of the Go
     /// original, which have no checksums, is skipped, and the segments after it are still returned. The skipped segment
     /// is never compacted. While it is in the log, `clean_to` can't pass its base offset, so no later marker is purged.
-    /// `skipped` gets the error of a damaged segment that is left out.
+    /// `skipped` gets the error of a damaged segment that is left out. A gap is no input, so it stays as it is.
     fn inputs(&self, skipped: &mut Result<(), Interruption>) -> Result<Vec<Input>, LogError> {
         let segments = self.view.segments();
         let active = segments.last().map_or(Offset(0), |active| active.base);
         let end = active.min(self.options.before);
         let lowest = self.view.first_local().max(self.damaged.map_or(Offset(0), Offset::next));
         let mut inputs = Vec::new();
-        for segment in segments.iter().filter(|it| lowest <= it.base && it.base < it.next()) {
+        for segment in segments.without_gaps().filter(|it| lowest <= it.base && it.base < it.next())
+        {
             if segment.next() > end {
                 break;
             }
@@ -259,7 +260,8 @@ impl<'a> PackPass<'a> {
         let dirty = inputs.iter().map(|input| &input.segment).filter(|it| it.next() > start);
         self.progress.total_bytes += 2 * dirty.map(|segment| segment.frame_bytes()).sum::<u64>();
 
-        let mut keys = KeyMap::new(limit.since(start), self.options.memory_bytes);
+        let max_keys = self.view.segments().gaps().n_records(start..limit);
+        let mut keys = KeyMap::new(max_keys, self.options.memory_bytes);
         if start < limit {
             let mut scan = Scan::uncached(self.view, start)?;
             while scan.position() < limit {
@@ -357,8 +359,6 @@ impl<'a> PackPass<'a> {
             compacted_to: filter.map_or(old.compacted_to, |filter| filter.limits.limit),
             purged_to: heads().map(|head| head.purged_to).max().unwrap_or_default(),
             aging: filter.map_or(old.aging, |filter| filter.limits.aging),
-            // A library has no layout from the catalog, and must keep counts all the same.
-            count: heads().any(|head| head.count.is_some()).then_some(0),
             ..PackHead::default()
         }
     }

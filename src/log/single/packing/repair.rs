@@ -31,7 +31,6 @@ use crate::log::base::format::pack::{ONLY_GAPS, PackHead, split_frame};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::index::ENTRY_BYTES;
 use crate::log::segment::pack::Pack;
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::segment::{Segment, SegmentExtent};
@@ -46,7 +45,6 @@ struct OldSegment {
     /// The default for a plain segment.
     head: PackHead,
     count: u64,
-    index_bytes: u64,
     is_withheld: bool,
 }
 
@@ -57,7 +55,6 @@ impl OldSegment {
             extent: segment.extent(),
             head: segment.pack.as_deref().copied().unwrap_or_default(),
             count: segment.counted_bytes(),
-            index_bytes: segment.index_bytes(),
             is_withheld: segment.is_withheld(),
         }
     }
@@ -126,7 +123,7 @@ impl SegmentRepair {
             is_compressed: compresses || old.head.is_compressed,
             base: old.base,
             written_us: now_us,
-            count: old.head.count.and(Some(0)),
+            count: None,
             ..old.head
         };
         let mut new = NewPack::create(dir, head, layout)?;
@@ -331,12 +328,6 @@ impl RepairedSegment {
     /// The offsets of the old segment that come after the pack, and stay withheld.
     pub(in crate::log) fn rest(&self) -> Range<Offset> {
         self.pack.head.end..self.old.end()
-    }
-
-    /// Whether the pack breaks rule 5. Only one that stores no count can, since it counts its size.
-    pub(in crate::log) fn counts_more(&self) -> bool {
-        self.pack.head.count.is_none()
-            && self.pack.len + ENTRY_BYTES > self.old.count + self.old.index_bytes
     }
 
     /// Returns the segment that the pack is to replace. Checks rule 4.

@@ -69,12 +69,6 @@ pub(crate) enum RepairError {
     #[error("the peers have compacted records that this node has to keep until {0}")]
     Protected(Protection),
 
-    #[error(
-        "the new segment would count more towards the log's size limit, as long as a node has to stay compatible with \
-         version 0.1.4"
-    )]
-    CountsMore,
-
     #[error("the segment was truncated or replaced meanwhile")]
     Changed,
 

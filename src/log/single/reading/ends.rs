@@ -61,10 +61,11 @@ impl Ends {
     }
 
     fn between(view: &Arc<View>, offsets: &Range<Offset>) -> Result<Ends, LogError> {
-        let end = before_untimed_gaps(view, offsets.end);
+        let end = view.segments().gaps().skip_back(offsets.end);
         let newest = Offset(end.0.saturating_sub(1)).max(offsets.start);
         let first = end_at(view, offsets.start)?;
-        let last = end_at(view, newest)?.or_else(|| first.and_then(|_| before_gap(view, newest)));
+        let last =
+            end_at(view, newest)?.or_else(|| first.and_then(|_| before_removed(view, newest)));
         Ok(Ends {
             first_timestamp_us: first.and_then(|end| end.timestamp_us),
             last_timestamp_us: last.and_then(|end| end.timestamp_us),
@@ -98,22 +99,11 @@ fn end_at(view: &Arc<View>, offset: Offset) -> Result<Option<RecordSummary>, Log
     }
 }
 
-/// Where a log that ends at `end` would end without the gaps of promotions, which don't have the last record's time.
-fn before_untimed_gaps(view: &View, mut end: Offset) -> Offset {
-    let segments = view.segments();
-    while let Some(last) = end.0.checked_sub(1).and_then(|last| segments.holding(Offset(last)))
-        && last.pack.as_ref().is_some_and(|pack| pack.n_records == 0 && pack.last_timestamp_us == 0)
-    {
-        end = last.base;
-    }
-    end
-}
-
-/// The newest record of a log whose last offset, `newest`, is a gap. The head of the pack has that record's time, even
-/// if the record is in an earlier segment. All records of packs have checksums.
-fn before_gap(view: &View, newest: Offset) -> Option<RecordSummary> {
+/// The newest record of a log whose last offset, `newest`, has no record. The head of the pack has that record's time,
+/// even if the record is in an earlier segment. All records of packs have checksums.
+fn before_removed(view: &View, newest: Offset) -> Option<RecordSummary> {
     let time_us = view.segments().holding(newest)?.pack.as_ref()?.last_timestamp_us;
-    let is_gap = matches!(view.with_record(newest, |_| ()), Err(LogError::Compacted { .. }));
+    let is_removed = matches!(view.with_record(newest, |_| ()), Err(LogError::Compacted { .. }));
     let timestamp_us = (time_us > 0).then_some(time_us);
-    is_gap.then_some(RecordSummary { timestamp_us, has_checksum: true })
+    is_removed.then_some(RecordSummary { timestamp_us, has_checksum: true })
 }

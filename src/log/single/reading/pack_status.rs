@@ -9,7 +9,7 @@ use crate::log::segment::Segment;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PackStatus {
-    /// The number of packs.
+    /// The number of packs. The other figures leave out the gaps among them.
     pub n_packs: u64,
     /// The size of their files.
     pub packed_bytes: u64,
@@ -35,6 +35,8 @@ pub struct PackStatus {
     pub has_purgeable_markers: bool,
     /// When the newest pack was written, in Unix microseconds.
     pub last_pass_us: Option<u64>,
+    /// Whether some records are in packs without a count, which only older versions wrote.
+    pub(crate) has_uncounted: bool,
 }
 
 impl PackStatus {
@@ -54,9 +56,12 @@ impl PackStatus {
         let clean_to = segments.clean_to();
         let mut status = PackStatus { clean_to, ..PackStatus::default() };
         let active = segments.last().map(|active| active.base);
-        for segment in segments.iter() {
+        for segment in segments.without_gaps() {
             status.add(segment, Some(segment.base) == active, view.first_readable().max(start));
         }
+        status.n_packs = segments.iter().filter(|segment| segment.pack.is_some()).count() as u64;
+        // A gap has nothing to compact.
+        status.clean_to = segments.gaps().skip(clean_to);
         status
     }
 
@@ -79,7 +84,7 @@ impl PackStatus {
                 n_bytes;
             return;
         };
-        self.n_packs += 1;
+        self.has_uncounted |= head.count.is_none() && head.n_records > 0;
         self.packed_bytes += n_bytes;
         if head.compacted_to > Offset(0) {
             self.n_removed += head.end.since(head.base.max(lowest)).saturating_sub(n_records);

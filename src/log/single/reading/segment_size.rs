@@ -21,11 +21,11 @@ pub(crate) struct SegmentSize {
 }
 
 impl SegmentSize {
-    /// The sizes of all segments at one moment, the oldest first.
+    /// The sizes of all segments at one moment, the oldest first. A gap has none.
     pub(in crate::log) fn of_all(view: &View) -> Vec<SegmentSize> {
         let segments = view.segments();
         let is_compacted = compacted_segments(&segments);
-        Vec::from_iter(segments.iter().map(|segment| SegmentSize {
+        Vec::from_iter(segments.without_gaps().map(|segment| SegmentSize {
             offsets: segment.base..segment.next(),
             count: segment.counted_bytes()
                 + if segment.pack.is_some() { 0 } else { segment.index_bytes() },
@@ -77,9 +77,9 @@ fn compacted_segments(segments: &SegmentList) -> impl Fn(&Segment) -> bool + use
         })
     };
     let clean_bytes: u64 =
-        segments.iter().filter(|it| is_clean(it)).map(|it| it.counted_bytes()).sum();
+        segments.without_gaps().filter(|it| is_clean(it)).map(|it| it.counted_bytes()).sum();
     let newest_bytes: u64 =
-        segments.iter().filter(|it| is_newest(it)).map(|it| it.counted_bytes()).sum();
+        segments.without_gaps().filter(|it| is_newest(it)).map(|it| it.counted_bytes()).sum();
     move |it: &Segment| if newest_bytes > clean_bytes { is_newest(it) } else { is_clean(it) }
 }
 

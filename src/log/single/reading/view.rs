@@ -24,7 +24,7 @@ use crate::log::base::format::record::{Record, RecordRef, TYPE_LOST};
 use crate::log::base::format::stored_batch::StoredBatch;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::threading::AtomicU64;
-use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
+use crate::log::base::types::{CorruptReason, Corruption, GapList, LogError, Offset, Position};
 use crate::log::segment::Segment;
 use crate::log::segment::own_store::FirstFrame;
 use crate::log::segment::pack::Pack;
@@ -42,9 +42,21 @@ pub struct SegmentInfo {
     pub store_bytes: u64,
     /// Size of the entries in its index.
     pub index_bytes: u64,
+    /// Whether it is a gap, which has offsets but no records.
+    pub(crate) is_gap: bool,
 }
 
 impl SegmentInfo {
+    /// A segment that isn't a gap.
+    pub(crate) const fn new(offsets: Range<Offset>, store_bytes: u64, index_bytes: u64) -> Self {
+        let Range { start: base_offset, end: next_offset } = offsets;
+        SegmentInfo { base_offset, next_offset, store_bytes, index_bytes, is_gap: false }
+    }
+
+    pub(crate) fn gaps_in(segments: &[SegmentInfo]) -> GapList {
+        segments.iter().filter(|it| it.is_gap).map(|gap| gap.base_offset..gap.next_offset).collect()
+    }
+
     /// Whether it is a pack of several offsets: only those have fewer index entries than offsets.
     pub(crate) fn is_pack(&self) -> bool {
         let n_entries = self.index_bytes / crate::log::index::ENTRY_BYTES;
@@ -366,11 +378,9 @@ impl View {
         }
     }
 
-    /// The newest timestamp of the pack at `base`.
+    /// The newest timestamp of the pack at `base`; 0 if it has none.
     pub(in crate::log) fn pack_timestamp_us(&self, base: Offset) -> Option<u64> {
-        let head = **self.segments().holding(base)?.pack.as_ref()?;
-        // A copy of Kafka may begin with a pack that has only gaps. Its offsets aren't old, and groups may be at them.
-        Some(if head.last_timestamp_us == 0 { head.written_us } else { head.last_timestamp_us })
+        Some(self.segments().holding(base)?.pack.as_ref()?.last_timestamp_us)
     }
 
     pub(in crate::log) fn out_of_range(&self, offset: Offset) -> LogError {
@@ -445,6 +455,7 @@ impl View {
                 next_offset: segment.base.plus(extent.n_records),
                 store_bytes: extent.end,
                 index_bytes: segment.index_bytes(),
+                is_gap: segment.is_gap(),
             }
         };
         self.shared.segments.load().iter().map(info).collect()

@@ -6,7 +6,7 @@ import { hex } from "./format.js";
 /** @typedef {Record<string, string | number | boolean | null>} Settings */
 /**
  * @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, append_offset: bigint, bytes: number,
- *   segments: number}} Extent
+ *   segments: number, gap_offsets?: number}} Extent
  */
 /**
  * @typedef {{settings: Settings, waiting_retention?: Settings, permissions: string[], cursors_denied?: boolean}} Access
@@ -207,10 +207,13 @@ export async function* eachTopic(contains, signal) {
   if (DEFAULT_LOG.includes(contains.toLowerCase())) {
     /** @type {{logs: ListedLog[]}} */
     const { logs } = await request("v1/logs", { query: { contains: DEFAULT_LOG }, signal });
-    yield* logs.map((log) => ({ ...log, partitions: 1, records: log.next_offset - log.lowest_offset }));
+    yield* logs.map((log) => ({ ...log, partitions: 1, records: nRecordsOf(log) }));
   }
   yield* eachOf("topics", { contains }, signal);
 }
+
+/** @param {Extent} log */
+export const nRecordsOf = (log) => log.next_offset - log.lowest_offset - BigInt(log.gap_offsets ?? 0);
 
 /**
  * What the difference of two offsets counts. Compaction removes records, but leaves their offsets.

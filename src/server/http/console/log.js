@@ -1,6 +1,6 @@
 // The view of one log, which is a partition of a topic or the default log: its records, cursors and settings.
 
-import { DEFAULT_LOG, errorView, logPath, request, statusOf, unitOf } from "./api.js";
+import { DEFAULT_LOG, errorView, logPath, nRecordsOf, request, statusOf, unitOf } from "./api.js";
 import { appendToLog } from "./append.js";
 import { SETTINGS, waitingText } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, table } from "./dom.js";
@@ -66,14 +66,15 @@ async function permissionsOn(name, signal) {
 }
 
 /** @param {Log} log */
-function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, refusal, damaged, ...log }) {
+function summaryOf(log) {
+  const { lowest_offset: lowest, next_offset: next, bytes, segments, refusal, damaged } = log;
   const offsets = next > lowest ? `offsets ${lowest} to ${next - 1n}` : `next offset ${next}`;
   // A copy of Kafka has gaps without compaction.
   const gaps = log.settings.compact
     ? `compaction or repair has removed ${counted(log.removed ?? 0, "record")}`
     : `${counted(log.removed ?? 0, "offset")} without a record`;
   const removed = log.removed ? ` (${gaps})` : "";
-  const records = counted(next - lowest, unitOf(log)) + removed;
+  const records = counted(nRecordsOf(log), unitOf(log)) + removed;
   const saved = log.saved_bytes ? ` (packing saves ${size(log.saved_bytes)})` : "";
   const heldBack = log.append_offset > next ? [`append offset ${log.append_offset}`] : [];
   const evicted = log.first_local_offset ? [`on disk from offset ${log.first_local_offset}`] : [];

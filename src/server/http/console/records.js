@@ -1,6 +1,6 @@
 // The records of a topic or of one log: a page of them, a search, or a live tail.
 
-import { ApiError, errorView, isTransient, pause, sleep, unitOf } from "./api.js";
+import { ApiError, errorView, isTransient, nRecordsOf, pause, sleep, unitOf } from "./api.js";
 import { HEX_PREFIX } from "./bytes.js";
 import { undecodedText } from "./decoded.js";
 import { button, card, element, empty, problem, show } from "./dom.js";
@@ -34,7 +34,7 @@ const RETRY_MS = 1000;
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0n);
 
 /** @param {Partition[]} partitions */
-const nOffsetsOf = (partitions) => sum(partitions.map((each) => each.next_offset - each.lowest_offset));
+const nOffsetsOf = (partitions) => sum(partitions.map(nRecordsOf));
 
 /** @param {number} nRecords */
 const undecodedView = (nRecords) =>

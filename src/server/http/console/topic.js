@@ -1,6 +1,6 @@
 // The view of a topic: the records of all its partitions, the partitions, its groups and its settings.
 
-import { eachGroup, errorView, request, sentence, topicPath, unitOf } from "./api.js";
+import { eachGroup, errorView, nRecordsOf, request, sentence, topicPath, unitOf } from "./api.js";
 import { appendToTopic } from "./append.js";
 import { configureTopic, deleteTopic, emptyTopic } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, table } from "./dom.js";
@@ -62,7 +62,7 @@ function partitionsTable({ logs, settings, partitions: nPartitions }) {
   const rows = logs.map(
     ({ name, partition, lowest_offset: lowest, next_offset: next, bytes, segments, problem }, index) => {
       const trouble = problem ?? (index >= nPartitions && "hidden from Kafka's clients by a missing partition");
-      const figures = [count(next - lowest), `${lowest}`, `${next}`, size(bytes)];
+      const figures = [count(nRecordsOf(logs[index])), `${lowest}`, `${next}`, size(bytes)];
       return [
         `${partition}`,
         element("div", {}, link(logLink(name), name), trouble && element("p", { class: "bad" }, trouble)),

@@ -44,6 +44,10 @@ pub(in crate::server::http) struct About {
     next_offset: u64,
     /// The offset of the next record to be appended.
     append_offset: u64,
+    /// How many of the offsets up to `next_offset` lie in gaps, as after a promotion. Left out if it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    gap_offsets: Option<u64>,
     /// Records below this offset survive a power cut.
     committed_offset: u64,
     /// When the oldest record was appended, in RFC 3339; `null` for an empty log, and if that record is evicted.
@@ -106,7 +110,7 @@ async fn settings_and_savings(context: &Context, id: LogId) -> Result<LogSummary
     if !context.name().is_default() {
         return logs.describe(context.name(), Some(id)).await;
     }
-    Ok(LogSummary { saved_bytes: logs.saved_in_default_log().await?, ..LogSummary::default() })
+    logs.packs_of_default_log().await
 }
 
 /// Describe the log
@@ -134,7 +138,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
 
     let details = log.details().await?;
     let (info, end) = log.info_and_end();
-    let LogSummary { settings, waiting_retention, saved_bytes, n_removed, .. } =
+    let LogSummary { settings, waiting_retention, saved_bytes, n_removed, gaps, .. } =
         settings_and_savings(&context, log.id).await?;
 
     let about = About {
@@ -148,6 +152,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         first_local_offset: Some(log.first_readable().0).filter(|first| *first > info.lowest.0),
         next_offset: info.next.0,
         append_offset: end.0,
+        gap_offsets: Some(gaps.n_offsets(info.lowest..info.next)).filter(|n| *n > 0),
         committed_offset: info.committed.0,
         first_time: details.ends.first_timestamp_us.map(display_time),
         last_time: details.ends.last_timestamp_us.map(display_time),

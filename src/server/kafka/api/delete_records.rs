@@ -1,11 +1,9 @@
 //! DeleteRecords. The response has each partition's new log start offset, which is lower than the requested one if a
 //! cursor or an open transaction holds records.
 
-use std::ops::Range;
-
 use futures_util::{StreamExt, stream};
 
-use crate::log::{LogName, Offset};
+use crate::log::{GapList, LogName, Offset};
 use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::service::audit::Event;
@@ -28,8 +26,8 @@ pub(super) async fn delete(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mu
         let mut results = deletions.buffered(N_DELETIONS);
         let mut n_deleted = 0;
         while let Some((index, deleted)) = results.next().await {
-            n_deleted += deleted.as_ref().map_or(0, |it| it.end.since(it.start));
-            let start = deleted.map(|it| it.end);
+            n_deleted += deleted.as_ref().map_or(0, |(_, n_records)| *n_records);
+            let start = deleted.map(|(start, _)| start);
             out.i32(index).i64(start.as_ref().map_or(-1, |start| start.0.cast_signed()));
             out.outcome(Resource::Partition(&name, index), &start).end();
         }
@@ -38,13 +36,13 @@ pub(super) async fn delete(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mu
     }
 }
 
-/// Returns the offsets from the old log start offset to the new one.
+/// Returns the new log start offset, and the number of deleted records.
 async fn delete_in_partition(
     call: &Call<'_>,
     topic: &Result<LogName, Failure>,
     index: i32,
     offset: i64,
-) -> Result<Range<Offset>, Failure> {
+) -> Result<(Offset, u64), Failure> {
     let log = call.partition(topic, index).await?;
     let name = topic.clone()?.partition(index).ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
     let before = match offset {
@@ -52,7 +50,13 @@ async fn delete_in_partition(
         _ => Offset(u64::try_from(offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?),
     };
     let old_start = log.info().lowest;
-    Ok(old_start..call.set.backend.delete_records(&(name, log.id), before).await?)
+    let catalog = call.catalog().await?;
+    let gaps = match catalog.get(&name).ok() {
+        Some(entry) => call.set.gaps_of(entry).await.unwrap_or_default(),
+        None => GapList::default(),
+    };
+    let start = call.set.backend.delete_records(&(name, log.id), before).await?;
+    Ok((start, gaps.n_records(old_start..start)))
 }
 
 /// Checks that records may be deleted from a topic. As in Kafka, they may not if its policy is only `compact`. Such a

@@ -318,7 +318,8 @@ fn candidates_in(
             newest_us,
         })
     };
-    packed.map(candidate).collect()
+    // A gap has no age, so it leaves the disk with the records after it.
+    packed.filter(|segment| !segment.is_gap).map(candidate).collect()
 }
 
 /// The logs with aborts whose start has moved since the catalog last stored it.

@@ -7,7 +7,9 @@ use std::ops::Range;
 
 use super::evicted::lost_start_error;
 use crate::log::copies::bucket::{BucketCopy, PackBuilder, PackInfo, PackReader};
-use crate::log::{CommittedLog, Frames, LogEntry, LogError, LogName, ONLY_GAPS, Offset};
+use crate::log::{
+    CommittedLog, Frames, GapList, LogEntry, LogError, LogName, ONLY_GAPS, Offset, SegmentInfo,
+};
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::text::time::now_us;
 
@@ -22,6 +24,7 @@ pub(super) struct Survey {
     pub(super) compacted_to: Offset,
     /// The size of the frames up to the cut's end that no pack has.
     pub(super) unpacked_bytes: u64,
+    pub(super) gaps: GapList,
 }
 
 /// How far a log's copy reaches.
@@ -114,6 +117,7 @@ pub(super) fn survey(
             lost: None,
             compacted_to: records.pack_status().compacted_to,
             unpacked_bytes,
+            gaps: SegmentInfo::gaps_in(&records.segments()),
         })
     })?;
 

@@ -4,10 +4,29 @@
 use std::ops::Range;
 
 use super::served::ServedBucket;
-use crate::log::copies::bucket::{Manifest, StoredPack};
-use crate::log::{LogEntry, LogError, LogId, Offset, SegmentInfo, SegmentSize};
+use crate::log::copies::bucket::{Manifest, PackInfo, StoredPack};
+use crate::log::{GapList, LogEntry, LogError, LogId, Offset, SegmentInfo, SegmentSize};
 use crate::retention::enforcer::RetainedLog;
-use crate::service::logs::backend::ServedLog;
+use crate::service::logs::backend::{LogTable, ServedLog};
+
+/// The gaps of a served log, on the disk and among its evicted records.
+pub(in crate::service::logs) fn gaps_of(
+    table: &dyn LogTable,
+    log: &dyn ServedLog,
+    id: LogId,
+) -> GapList {
+    let manifest = table.bucket().and_then(|served| served.manifests.loaded());
+    SegmentInfo::gaps_in(&WholeLog::new(log, id, manifest.as_deref()).segments())
+}
+
+/// The offsets of a served log, and the gaps among them.
+pub(in crate::service::logs) fn offsets_and_gaps(
+    table: &dyn LogTable,
+    entry: &LogEntry,
+) -> Result<(Range<Offset>, GapList), LogError> {
+    let log = table.log(entry)?;
+    Ok((log.offsets(), gaps_of(table, &*log, entry.id)))
+}
 
 /// A log together with the packs of its evicted records.
 pub(in crate::service::logs) struct WholeLog<'a> {
@@ -45,6 +64,11 @@ impl<'a> WholeLog<'a> {
         self.evicted_sizes().chain(local).collect()
     }
 
+    fn pack_holding(&self, offset: Offset) -> Option<&PackInfo> {
+        let number = self.packs.partition_point(|pack| pack.info.end <= offset);
+        self.packs.get(number).map(|pack| &pack.info)
+    }
+
     fn evicted_sizes(&self) -> impl Iterator<Item = SegmentSize> {
         self.packs.iter().filter_map(|pack| pack.info.size().within(&self.evicted))
     }
@@ -53,10 +77,8 @@ impl<'a> WholeLog<'a> {
 impl RetainedLog for WholeLog<'_> {
     fn segments(&self) -> Vec<SegmentInfo> {
         let evicted = self.evicted_sizes().map(|pack| SegmentInfo {
-            base_offset: pack.offsets.start,
-            next_offset: pack.offsets.end,
-            store_bytes: pack.count,
-            index_bytes: 0,
+            is_gap: self.pack_holding(pack.offsets.start).is_some_and(PackInfo::is_gap),
+            ..SegmentInfo::new(pack.offsets, pack.count, 0)
         });
         evicted.chain(self.log.segments()).collect()
     }
@@ -68,9 +90,7 @@ impl RetainedLog for WholeLog<'_> {
         let mut local =
             if local.is_empty() { Vec::new() } else { self.log.timestamps(&local)? }.into_iter();
         let of_pack = |offset: &Offset| {
-            let pack =
-                self.packs.get(self.packs.partition_point(|pack| pack.info.end <= *offset))?;
-            Some(pack.info.last_timestamp_us).filter(|time| *time > 0)
+            Some(self.pack_holding(*offset)?.last_timestamp_us).filter(|time| *time > 0)
         };
         Ok(offsets
             .iter()

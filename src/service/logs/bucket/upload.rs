@@ -288,10 +288,19 @@ impl<'a> Upload<'a> {
         copy: &mut BucketCopy,
         survey: &Survey,
     ) -> Result<Extension, ServiceError> {
-        let mut plan = Plan::of(copy.packed_to()..log.end, self.pack_bytes(log));
+        // A gap gets a pack of its own, by which retention, the counts of records and a restore recognize it.
+        let start = copy.packed_to();
+        let (end, absorbed) = match survey.gaps.ranges().iter().find(|gap| gap.end > start) {
+            Some(gap) if gap.start <= start => (gap.end, &[][..]),
+            next_gap => (
+                next_gap.map_or(log.end, |gap| gap.start),
+                self.absorbed(log, copy, survey.unpacked_bytes),
+            ),
+        };
+        let mut plan = Plan::of(start..end.min(log.end), self.pack_bytes(log));
         // The indexes of the packs that may be damaged.
         let mut suspects = Vec::new();
-        for older in self.absorbed(log, copy, survey.unpacked_bytes).iter().rev() {
+        for older in absorbed.iter().rev() {
             let reader = match self.served.bucket.pack(log.entry.id, older).await {
                 Ok(reader) => reader,
                 // A merge is only an optimization, so it leaves out this pack and those before it.
@@ -355,6 +364,7 @@ impl<'a> Upload<'a> {
             let is_small = pack.info.frame_bytes < 2 * n_bytes;
             n_bytes += pack.info.frame_bytes;
             is_small
+                && !pack.info.is_gap()
                 && n_bytes <= self.pack_bytes(log)
                 && is_young(pack)
                 && copy.compacted_to <= ONLY_GAPS

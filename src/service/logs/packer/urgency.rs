@@ -134,12 +134,7 @@ mod tests {
 
     /// The end of the pass that is due in a log of `n_records`, which take 10 kB each. The first 80 are packed.
     fn due(urgency: &mut Urgency, policy: Policy, n_records: u64, hold: u64) -> Option<u64> {
-        let segments = [SegmentInfo {
-            base_offset: Offset(0),
-            next_offset: Offset(n_records),
-            store_bytes: 10_000 * n_records,
-            index_bytes: 0,
-        }];
+        let segments = [SegmentInfo::new(Offset(0)..Offset(n_records), 10_000 * n_records, 0)];
         let active_bytes = 10_000 * (n_records - 80);
         let status = PackStatus { clean_to: Offset(80), active_bytes, ..PackStatus::default() };
         let lower_limit = &mut |limit: Offset| Ok(limit.min(Offset(hold)));

@@ -1,10 +1,9 @@
-//! Keeps the catalog's baselines, and its note of the records that wait for the packer. Storing the baselines makes all
-//! further packs have counts.
+//! Keeps the catalog's baselines, and its note of the records that wait for the packer.
 //!
 //! 1. As long as the catalog has no baselines, each leader takes its own at the start of its term, and keeps them in
-//!    memory. Only a log with records that an older version has packed gets one, and its limit is then a legacy one.
-//! 2. Once some log needs counts, the leader stores the baselines. If packs may have been
-//!    written without counts since the start of the term, it first takes the baselines again.
+//!    memory. Only a log with records in packs without a count gets one, and its limit is then a legacy one.
+//! 2. Once some log is packed or has a size limit, the leader stores the baselines. The packer waits for that, because
+//!    its new packs have counts, and would hide the old ones from the next leader.
 //! 3. From then on, it stores each change of a legacy limit, and of what the records of a log wait for.
 //!
 //! Until step 2, each server notes in its own memory what the records wait for, since any node may lead next.
@@ -12,9 +11,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::log::{
-    Baseline, Baselines, Catalog, Change, LogEntry, Offset, SegmentInfo, StoredFeature, Waiting,
-};
+use crate::log::{Baseline, Baselines, Catalog, Change, LogEntry, Offset, Waiting};
 use crate::retention::legacy::follow_limit;
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::logs::packer::KeepFrom;
@@ -27,18 +24,11 @@ pub(super) struct BaselineKeeper {
     unstored: Option<(u64, Baselines)>,
     /// What the records of each log wait for, as long as the catalog has no baselines.
     waiting: Baselines,
-    /// Whether an earlier check has found that some log needs counts.
-    is_late: bool,
 }
 
 impl BaselineKeeper {
     pub(super) fn new(default_limit: Option<u64>) -> BaselineKeeper {
-        BaselineKeeper {
-            default_limit,
-            unstored: None,
-            waiting: Baselines::default(),
-            is_late: false,
-        }
+        BaselineKeeper { default_limit, unstored: None, waiting: Baselines::default() }
     }
 
     /// The baselines for the limits in `catalog`. Only a server that leads, in `term`, needs and gets them.
@@ -76,20 +66,41 @@ impl BaselineKeeper {
                 self.follow_limits(baselines, catalog)
             }
             _ if table.was_empty_in(term) => Baselines::default(),
-            _ => take(table, catalog, |log| self.limit_of(log)),
+            _ => self.take(table, catalog),
         };
-        // The copies of uncompressed batches are packs, which are larger than their source.
-        let needs_counts = catalog.uses(StoredFeature::UncompressedBatches)
-            || !baselines.is_empty()
-            || self.needs_counts(table, catalog);
-        if needs_counts {
-            let legacy_limit = |log: &LogEntry| baselines.get(log.id)?.legacy_limit;
-            let first =
-                if self.is_late { take(table, catalog, legacy_limit) } else { baselines.clone() };
-            store(table, term, self.with_waiting(&first));
+        if !baselines.is_empty() || self.needs_baselines(table, catalog) {
+            store(table, term, self.with_waiting(&baselines));
         }
-        self.is_late |= needs_counts;
         self.unstored = Some((term, baselines.clone()));
+        baselines
+    }
+
+    /// Takes the baselines of the logs that have records in packs without a count.
+    fn take(&self, table: &dyn LogTable, catalog: &Catalog) -> Baselines {
+        let mut baselines = Baselines::default();
+        let compresses = table.does_any_member_compress();
+        for entry in catalog.logs() {
+            let legacy_limit = self.limit_of(entry);
+            let is_packed = is_packed(catalog, entry, compresses);
+            let Ok(log) = table.log(entry) else {
+                // The log keeps its legacy limit for the time when it can be opened again.
+                if is_packed {
+                    let offsets = Default::default();
+                    baselines.put(entry.id, Baseline { offsets, n_bytes: 0, legacy_limit });
+                }
+                continue;
+            };
+
+            // A server that writes counts has stored its baselines before it evicts the records of a packed log.
+            let start = log.offsets().start;
+            let is_evicted = start < log.first_local();
+            if (is_packed && is_evicted) || has_uncounted(&*log) {
+                let segments = log.segments();
+                let offsets = Baseline::offsets_of(&segments, start);
+                let n_bytes = if is_evicted { u64::MAX } else { Baseline::bytes_of(&segments) };
+                baselines.put(entry.id, Baseline { offsets, n_bytes, legacy_limit });
+            }
+        }
         baselines
     }
 
@@ -103,9 +114,8 @@ impl BaselineKeeper {
         log.settings.size_limit(self.default_limit)
     }
 
-    /// Whether any log is a reason to store the baselines. A plain log with a limit is one, so that its first packs
-    /// have counts.
-    fn needs_counts(&self, table: &dyn LogTable, catalog: &Catalog) -> bool {
+    /// Whether any log is a reason to store the baselines.
+    fn needs_baselines(&self, table: &dyn LogTable, catalog: &Catalog) -> bool {
         let compresses = table.does_any_member_compress();
         catalog
             .logs()
@@ -183,44 +193,10 @@ fn follow_limited(
     waiting
 }
 
-/// Takes the baselines of the logs that have records in packs or in stored batches.
-fn take(
-    table: &dyn LogTable,
-    catalog: &Catalog,
-    legacy_limit: impl Fn(&LogEntry) -> Option<u64>,
-) -> Baselines {
-    let mut baselines = Baselines::default();
-    let compresses = table.does_any_member_compress();
-    for entry in catalog.logs() {
-        let legacy_limit = legacy_limit(entry);
-        let is_packed = is_packed(catalog, entry, compresses);
-        let Ok(log) = table.log(entry) else {
-            // The log keeps its legacy limit for the time when it can be opened again.
-            if is_packed {
-                baselines.put(
-                    entry.id,
-                    Baseline { offsets: Default::default(), n_bytes: 0, legacy_limit },
-                );
-            }
-            continue;
-        };
-
-        let offsets = log.offsets();
-        let is_evicted = offsets.start < log.first_local();
-        // Only the catalog tells of stored batches without reading the log, and the bucket has all records in packs.
-        let may_have_others =
-            is_packed && (catalog.uses(StoredFeature::CompressedBatches) || is_evicted);
-        if !offsets.is_empty() && (may_have_others || has_packs(&*log)) {
-            let n_bytes = if is_evicted { u64::MAX } else { Baseline::bytes_of(&log.segments()) };
-            baselines.put(entry.id, Baseline { offsets, n_bytes, legacy_limit });
-        }
-    }
-    baselines
-}
-
-fn has_packs(log: &dyn ServedLog) -> bool {
-    log.segments().iter().any(SegmentInfo::may_be_pack)
-        && !log.pack_status().is_ok_and(|status| status.n_packs == 0)
+/// Whether some records on the disk are in packs without a count, or may be.
+fn has_uncounted(log: &dyn ServedLog) -> bool {
+    log.segments().iter().any(|segment| segment.may_be_pack() && !segment.is_gap)
+        && !log.pack_status().is_ok_and(|status| !status.has_uncounted)
 }
 
 fn is_packed(catalog: &Catalog, log: &LogEntry, compresses: bool) -> bool {

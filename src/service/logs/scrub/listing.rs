@@ -1,7 +1,6 @@
 //! The segments that a log has on this server's disk, as the server lists them at one moment.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 use crate::error::StableCode;
 use crate::log::{CatalogError, LogEntry, LogError, Offset, SegmentInfo};
@@ -34,12 +33,8 @@ impl Listing {
         let mut start = log.first_local().max(log.log_start());
         if let Some(lost) = log.lost_start() {
             // The lost segments are listed as one, whose check finds that its store is missing.
-            let Range { start: base_offset, end: next_offset } = lost;
-            segments.insert(
-                0,
-                SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 },
-            );
-            start = base_offset;
+            start = lost.start;
+            segments.insert(0, SegmentInfo::new(lost, 0, 0));
         }
 
         // Each segment has to reach to the next one. It doesn't if a log was opened with a segment missing.

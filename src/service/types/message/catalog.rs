@@ -1,8 +1,8 @@
 //! Conversions between logs and cursors and their gRPC messages.
 
 use crate::log::{
-    BatchCodec, Cursor, CursorStatus, Definition, LogId, LogName, LogSettings, LogSummary, Offset,
-    SettingKey, SizeLimitStatus, TopicSummary,
+    BatchCodec, Cursor, CursorStatus, Definition, GapList, LogId, LogName, LogSettings, LogSummary,
+    Offset, SettingKey, SizeLimitStatus, TopicSummary,
 };
 use crate::wire::v1;
 
@@ -50,6 +50,21 @@ impl v1::LogSettings {
     }
 }
 
+impl From<GapList> for Vec<v1::Gap> {
+    fn from(gaps: GapList) -> Vec<v1::Gap> {
+        gaps.ranges()
+            .iter()
+            .map(|gap| v1::Gap { offset: gap.start.0, end_offset: gap.end.0 })
+            .collect()
+    }
+}
+
+impl From<Vec<v1::Gap>> for GapList {
+    fn from(gaps: Vec<v1::Gap>) -> GapList {
+        gaps.into_iter().map(|gap| Offset(gap.offset)..Offset(gap.end_offset)).collect()
+    }
+}
+
 impl From<LogSummary> for v1::LogSummary {
     fn from(log: LogSummary) -> v1::LogSummary {
         let is_first = log.name.partition_number() == 0;
@@ -65,6 +80,7 @@ impl From<LogSummary> for v1::LogSummary {
             next_offset: log.next.0,
             first_local_offset: (log.first_local > log.lowest).then_some(log.first_local.0),
             append_offset: Some(log.append_offset.0),
+            gaps: log.gaps.into(),
             n_segments: log.n_segments,
             size_bytes: log.size_bytes,
             saved_bytes: log.saved_bytes,
@@ -104,6 +120,7 @@ impl v1::LogSummary {
             lowest: Offset(self.lowest_offset),
             next: Offset(self.next_offset),
             append_offset: Offset(self.append_offset.unwrap_or(self.next_offset)),
+            gaps: self.gaps.into(),
             n_segments: self.n_segments,
             size_bytes: self.size_bytes,
             saved_bytes: self.saved_bytes,

@@ -56,6 +56,7 @@ impl From<GroupStatus> for v1::Group {
             updated_us: partition.updated_us,
             lowest_offset: partition.lowest.0,
             next_offset: partition.next.0,
+            gaps: partition.gaps.into(),
             member: partition.member,
             problem: partition.problem.unwrap_or_default(),
         };
@@ -84,6 +85,7 @@ impl From<v1::Group> for GroupStatus {
             updated_us: partition.updated_us,
             lowest: Offset(partition.lowest_offset),
             next: Offset(partition.next_offset),
+            gaps: partition.gaps.into(),
             member: partition.member,
             problem: Some(partition.problem).filter(|problem| !problem.is_empty()),
         };

@@ -5,6 +5,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::log::copies::receiver::Receiver;
 use crate::log::fs::{Access, FileSystem, OsFileSystem};
+use crate::log::single::packing::merge::GapPolicy;
 use crate::log::{Append, Consent, FrameForm, PackOptions, SyncPolicy, repair, verify};
 
 /// These logs are in real directories, since their indexes are too large for the simulated disk.
@@ -196,7 +197,7 @@ fn copy_of(source: &LogReader, ends: &[Offset]) -> TempDir {
         copy.end_pack().unwrap();
     }
     if ends.len() > 1 {
-        copy.log.merge_small_segments(Offset(0), copy.layout).unwrap();
+        copy.log.merge_small_segments(Offset(0), copy.layout, GapPolicy::Keep).unwrap();
     }
     dir
 }

@@ -19,7 +19,6 @@ fn new_log() -> (TempDir, Log) {
 fn new_copy() -> (TempDir, Receiver) {
     let (dir, log) = new_log();
     let mut copy = Receiver::new(Arc::new(log));
-    copy.layout.has_counts = true;
     copy.is_standalone = true;
     (dir, copy)
 }

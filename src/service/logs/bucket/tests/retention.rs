@@ -1,9 +1,14 @@
 //! Retention, truncation and holds in a log with evicted records.
 
+use std::path::Path;
+use std::sync::Arc;
+
+use super::DIR;
 use super::memory_disk::End;
 use super::producers::{fill_disk, name, until};
+use super::random::Random;
 use super::scene::{FAIL, HOUR, HOUR_US, Scene, evicting, numbers};
-use crate::log::{LogSettings, Offset};
+use crate::log::{LogConfig, LogSet, LogSettings, Offset};
 use crate::service::BucketSettings;
 use crate::text::time::now_us;
 
@@ -68,6 +73,26 @@ async fn a_log_with_a_limit_of_size_is_evicted_in_small_packs() {
 #[tokio::test]
 async fn a_limit_of_size_spares_the_newest_pack() {
     assert_eq!(start_after(&Scene::evicted().await, retaining(1)).await, 3, "EMPTIED");
+}
+
+#[tokio::test]
+async fn an_evicted_gap_is_not_counted_and_stays_with_the_record_after_it() {
+    let scene = Scene::evicted().await;
+    let disk = scene.disk.after(End::Killed, &mut Random::new(0)).with_file_ids();
+    {
+        let config = LogConfig::default;
+        let logs = LogSet::open_on(Arc::new(disk.clone()), Path::new(DIR), config()).unwrap();
+        let catalog = logs.list().unwrap();
+        let log = logs.open_entry(catalog.get(&name("a")).unwrap(), config()).unwrap();
+        log.skip_to(Offset(1000)).unwrap();
+    }
+    let scene = scene.on(disk, evicting());
+    scene.fill("a", 6..9).await;
+    scene.flush().await;
+
+    assert_eq!(scene.starts("a").await, (0, 1003));
+    assert_eq!(scene.logs.describe(&name("a"), None).await.unwrap().n_records(), 9);
+    assert_eq!(start_after(&scene, retaining(1)).await, 6);
 }
 
 #[tokio::test]
