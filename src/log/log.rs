@@ -39,7 +39,7 @@
 mod committed_log;
 mod consensus;
 mod deletion;
-mod kept_bounds;
+mod losses;
 mod open;
 mod outcomes;
 mod own_stores;
@@ -57,6 +57,7 @@ mod tailing_readers;
 mod withholding;
 
 use std::mem;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -69,9 +70,8 @@ use crate::log::base::format::record::{NewRecord, Record};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::threading::{Mutex, MutexGuard};
 use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{LogConfig, LogError, Offset, Recovery};
+use crate::log::base::types::{CommitPolicy, LogConfig, LogError, Offset, Recovery, SyncPolicy};
 use crate::log::catalog::{EvictionWatch, LogsFolder};
-use crate::log::single::opening::bounds_state::KeptBounds;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::view::{LogStart, View};
@@ -112,7 +112,8 @@ pub struct Log {
     packing: Mutex<()>,
     /// Held while the outcomes of transactions are saved to their file. Locked before the writer.
     saving: Mutex<()>,
-    bounds: Mutex<KeptBounds>,
+    /// The offsets from the start in the log's bounds to its oldest segment. Empty unless segments are missing.
+    missing_start: Mutex<Range<Offset>>,
     /// Whether a server keeps the log's producer table in memory, and so is the only one to write its file.
     has_producer_table: AtomicBool,
     /// Whether the next append has to look for the time of a copy, to remove it.
@@ -264,7 +265,8 @@ impl Log {
     /// callers share a sync. For logs that don't sync each append.
     ///
     /// # Errors
-    /// An I/O error. The log then rejects appends until it's opened again.
+    /// An I/O error, or `StoreLost` if someone has deleted or replaced the file with the newest records. The log then
+    /// rejects appends until it's opened again.
     pub fn sync(&self) -> Result<Offset, LogError> {
         let target = self.view.append_offset();
         let _syncing = self.syncing.lock();
@@ -274,6 +276,13 @@ impl Log {
                 return Err(rejection);
             }
             self.group_commit.sync(self.config.observer.as_ref())?;
+        }
+        // A sync in the background may have found the loss, and counts those records as durable for a backup's sake.
+        if self.config.sync != SyncPolicy::Always
+            && self.config.commit == CommitPolicy::OnAppend
+            && let Some(lost @ LogError::StoreLost { .. }) = self.refusal()
+        {
+            return Err(lost);
         }
         Ok(self.view.durable_offset())
     }
@@ -305,15 +314,12 @@ impl Log {
     ///
     /// # Errors
     /// The first I/O error. Acknowledged records are safe all the same, within the durability of the log's policy.
+    /// `StoreLost` if someone has deleted or replaced the file with the newest records, which are then gone.
     pub fn close(&self) -> Result<(), LogError> {
         let background_sync = self.background_sync.lock().take();
         drop(background_sync);
         let result = self.group_commit.writer().close();
         self.tailing_readers.close();
-        // The bounds keep the offsets of a lost store from being used again.
-        if matches!(result, Ok(()) | Err(LogError::StoreLost { .. })) {
-            self.save_bounds();
-        }
         result
     }
 

@@ -99,6 +99,11 @@ impl Store {
         self.file.sync_with(|file| file.sync_all()).map_err(|error| self.file.error("sync", error))
     }
 
+    /// Whether the file still has its path, as far as the file system can tell.
+    pub(in crate::log) fn has_its_name(&self) -> bool {
+        self.file.handle.is_at(&self.file.path)
+    }
+
     /// Takes back the append that began at `start`, also for a power cut. [`Store::trim`] makes up for a failure.
     pub(in crate::log) fn undo_append(&mut self, start: u64) {
         self.end = start;

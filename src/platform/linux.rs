@@ -8,7 +8,8 @@ use std::path::Path;
 use std::sync::atomic::AtomicU32;
 
 use rustix::fs::{
-    Advice, FallocateFlags, OFlags, fadvise, fallocate, fcntl_setfl, fstatfs, statfs,
+    Advice, AtFlags, CWD, FallocateFlags, OFlags, StatxFlags, fadvise, fallocate, fcntl_setfl,
+    fstatfs, makedev, statfs, statx,
 };
 use rustix::thread::futex;
 
@@ -44,6 +45,14 @@ pub(super) fn evict(file: &File, range: Range<u64>) -> io::Result<()> {
 
 pub(super) fn bypass_cache(file: &File) -> io::Result<()> {
     Ok(fcntl_setfl(file, OFlags::DIRECT)?)
+}
+
+pub(super) fn file_id(path: &Path) -> io::Result<(u64, u64)> {
+    match statx(CWD, path, AtFlags::empty(), StatxFlags::INO) {
+        Ok(found) => Ok((makedev(found.stx_dev_major, found.stx_dev_minor), found.stx_ino)),
+        // Old kernels and some sandboxes lack the call.
+        Err(_) => super::portable::file_id(path),
+    }
 }
 
 pub(super) fn sync_data(file: &File) -> io::Result<()> {

@@ -69,6 +69,10 @@ switched! {
     /// Whether no other handle of any process refers to the file, or fails with `Unsupported`.
     fn is_only_handle(file: &File) -> io::Result<bool>;
 
+    /// The device and the inode number of a file. Linux isn't asked for the file's times, because it would then have to
+    /// give the next write a new time, and so put the inode into its journal again.
+    fn file_id(path: &Path) -> io::Result<(u64, u64)>;
+
     /// Makes a file's content durable.
     fn sync_data(file: &File) -> io::Result<()>;
 

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::atomic::AtomicU32;
 
@@ -41,6 +42,10 @@ pub(super) fn start_writeback(_: &File, _: Range<u64>) -> io::Result<()> {
 /// The caller leaves a removed file to the file system instead.
 pub(super) fn is_only_handle(_: &File) -> io::Result<bool> {
     Err(ErrorKind::Unsupported.into())
+}
+
+pub(super) fn file_id(path: &Path) -> io::Result<(u64, u64)> {
+    path.metadata().map(|found| (found.dev(), found.ino()))
 }
 
 pub(super) fn sync_data(file: &File) -> io::Result<()> {

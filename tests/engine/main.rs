@@ -30,6 +30,7 @@
 //! Several threads and processes
 //! - `concurrency`: many threads append, and readers follow
 //! - `concurrent_readers`: readers while segments are removed, a second writer, and waiting threads
+//! - `lost_files`: someone deletes the segments of an open or a closed log
 //! - `replaced`: another log takes the place of the one that a reader follows
 //! - `machines`: two machines share a directory
 //! - `for_sanitizers`: a short program in memory, for ThreadSanitizer
@@ -60,6 +61,7 @@ mod gate;
 mod go_original;
 #[cfg(feature = "program")]
 mod log_set;
+mod lost_files;
 mod machines;
 mod many_segments;
 mod member;

@@ -11,6 +11,9 @@ use proglog::log::{Record, Report, Scan, SyncPolicy};
 use prost::Message;
 use tempfile::TempDir;
 
+/// The file with the offsets that a log of several segments should have.
+pub(crate) const BOUNDS_FILE: &str = "18446744073709551615.index.new";
+
 /// The path of a log in a temporary directory, which is removed when this is dropped.
 pub(crate) struct LogDir {
     parent: TempDir,
@@ -73,6 +76,13 @@ pub(crate) fn snapshot(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
             files.insert(path, bytes);
         }
     }
+    files
+}
+
+/// Like [`snapshot`], without the bounds, which a writer saves again when it opens or closes the log.
+pub(crate) fn snapshot_without_bounds(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = snapshot(dir);
+    files.remove(&dir.join(BOUNDS_FILE));
     files
 }
 

@@ -113,6 +113,10 @@ fn hint(error: &LogError) -> Option<String> {
         LogError::NotADirectory { path } => return Some(instead_of_file(path)),
         LogError::DiskFull { .. } => "free some space and retry",
         LogError::Failed { .. } => "retry once the cause is gone",
+        LogError::StoreLost { .. } => {
+            "the records in that file are lost unless you put it back. To remove old records, use `proglog truncate` \
+             or --retain-age, and don't delete a log's files"
+        }
         LogError::ClusterMember { .. } => {
             "append and truncate through the cluster, with --server HOST:PORT; a running node mends its own \
              records, and `proglog verify` says what to do about other damage"

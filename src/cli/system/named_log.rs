@@ -9,7 +9,7 @@ use crate::cli::reporting::output::counted;
 use crate::cli::reporting::suggestions::Scope;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::log::{
-    CatalogError, CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet,
+    CatalogError, CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet, Purpose,
 };
 
 /// Points the context at the segments of its log.
@@ -97,15 +97,16 @@ pub(crate) fn of_failure(failure: &Failure, context: &Context) -> Option<LogName
 
 /// Opens a log for writing, with its own settings, and the lock to keep meanwhile.
 pub(crate) fn open(
+    purpose: Purpose,
     root: &Path,
     name: &LogName,
     config: &LogConfig,
 ) -> Result<(Log, Option<LogSet>), LogError> {
     if name.is_default() {
-        return Ok((Log::open(root, config.clone())?, None));
+        return Ok((Log::open_for(purpose, root, config.clone())?, None));
     }
     let logs = LogSet::open(root, config.clone())?;
-    Ok((logs.get(name)?, Some(logs)))
+    Ok((logs.get_for(purpose, name)?, Some(logs)))
 }
 
 /// The number of named logs, for a command that is about the default one; otherwise 0.

@@ -4,9 +4,10 @@ use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
 use crate::error::StableCode;
+use crate::log::node::wal::MemberLog;
 use crate::log::{
-    Catalog, LogConfig, LogEntry, LogError, LogName, LogSet, LogSettings, LogSummary,
-    SettingsChange,
+    Catalog, LogConfig, LogEntry, LogError, LogName, LogReader, LogSet, LogSettings, LogSummary,
+    Purpose, SettingsChange,
 };
 
 const THROUGH_SERVER: &str = "if a server has the directory, add --server with its gRPC address (127.0.0.1:8400 by default); otherwise wait until the default log's writer ends";
@@ -121,12 +122,10 @@ impl Target {
 impl Directory {
     /// A log as it is now.
     pub(super) fn summary(&self, catalog: &Catalog, entry: &LogEntry) -> LogSummary {
-        let summary = match self.refreshed(entry) {
-            Ok(log) => {
-                let damage =
-                    log.recovery().damage.first().map(|damage| format!("damaged: {damage}"));
-                let damage = damage.or_else(|| Some(log.outcomes_damage()?.to_string()));
-                let summary = LogSummary::of(entry, &log.segments(), damage);
+        let found = self.refreshed(entry).and_then(|log| Ok((self.problem(entry, &log)?, log)));
+        let summary = match found {
+            Ok((problem, log)) => {
+                let summary = LogSummary::of(entry, &log.segments(), problem);
                 // A log that has lost its last segment ends behind the others, and a read has to report that.
                 let append_offset = summary.append_offset.max(log.append_offset());
                 LogSummary { append_offset, ..summary }.with_stable_offset(log.stable_offset())
@@ -134,6 +133,23 @@ impl Directory {
             Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
         };
         summary.with_waiting_retention(catalog)
+    }
+
+    /// The first damage that the log's files show without being read.
+    fn problem(&self, entry: &LogEntry, log: &LogReader) -> Result<Option<String>, LogError> {
+        if let Some(damage) = log.inventory()?.damage(Purpose::Check).next() {
+            return Ok(Some(format!("damaged: {damage}")));
+        }
+        if let Some(damage) = log.outcomes_damage() {
+            return Ok(Some(damage.to_string()));
+        }
+        // A node's files may all be valid although some are missing.
+        let logs = self.catalog()?;
+        let is_stopped_node = logs.check_standalone().is_err() && !log.has_writer();
+        let has_lost_data =
+            is_stopped_node && MemberLog::has_lost_data(&logs.path_of(entry), logs)?;
+        Ok(has_lost_data
+            .then(|| "damaged: the node has lost files; `proglog verify` lists them".to_owned()))
     }
 
     /// Makes a change under the writer's lock. The log that it `needs` is looked for first, because locking would create

@@ -11,7 +11,7 @@ use crate::cli::system::blocking_client::resolve_on_server;
 #[cfg(feature = "program")]
 use crate::client::LogStatus;
 use crate::error::StableCode;
-use crate::log::{FrameForm, Frames, LogEntry, LogError, LogSummary, Offset, ReadStop};
+use crate::log::{FrameForm, Frames, LogEntry, LogError, LogSummary, Offset, Purpose, ReadStop};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadRange, resolve_in_directory};
 use crate::text::time::now_us;
@@ -90,15 +90,11 @@ impl Target {
                 if reader.has_writer() && reader.append_offset() < seen {
                     reader.wait_for(Offset(seen.0 - 1), RECOVERY_TIMEOUT)?;
                 }
-                let damage = reader.recovery().damage.into_iter().next();
+                let damage = reader.inventory()?.damage(Purpose::Read).next().cloned();
                 let damage = damage.map(|damage| LogError::Corrupt(damage).into());
                 let offsets = reader.first_readable()..reader.stable_offset();
                 let stop = reader.stop();
-
-                // Records that a client has deleted don't count as lost.
-                let deleted_to = || dir.entry(&log.name).unwrap_or_default().deleted_to;
-                let lost = reader.lost_start()?.filter(|lost| lost.end > deleted_to());
-                let first_lost = lost.map(|lost| lost.start);
+                let first_lost = reader.lost_start()?.map(|lost| lost.start);
                 let append_offset = reader.append_offset();
                 Ok(Bounds { offsets, append_offset, stop, damage, first_lost, record_bytes: 0 })
             }

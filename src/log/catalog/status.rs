@@ -50,7 +50,7 @@ pub struct LogSummary {
     pub(crate) backlog: Option<String>,
     /// What the log's size limit sees. Only a server knows that, and lists leave it out.
     pub(crate) size_limit: Option<SizeLimitStatus>,
-    /// Why it can't be read, or rejects appends, for people.
+    /// Why it can't be read, rejects appends, or lacks records, for people.
     pub problem: Option<String>,
 }
 
@@ -103,6 +103,11 @@ impl LogSummary {
     /// The number of offsets that can be read, without gaps.
     pub(crate) fn n_records(&self) -> u64 {
         self.gaps.n_records(self.lowest..self.next)
+    }
+
+    /// The problem of a server's log that has lost nothing but its start.
+    pub(crate) fn lost_start_problem(first_lost: Offset) -> String {
+        format!("damaged: its oldest segments are missing, from offset {first_lost} on")
     }
 
     /// A staged log in a list of topics. It has no offsets yet, but takes space.

@@ -9,7 +9,6 @@ mod entries;
 mod entry_order;
 pub(in crate::log) mod finding;
 pub(in crate::log) mod losses;
-pub(in crate::log) mod lost_start;
 mod outcomes_check;
 pub(super) mod quarantine;
 pub(in crate::log) mod repair;

@@ -5,6 +5,7 @@
 //! - With it, the files of all segments that have to be rewritten are first copied to the quarantine folder, and synced
 //!   there. Lost records keep their offsets, so that none is used twice.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
 use super::repair_plan::{Plan, RepairStep, gap_after_lost_end, plan};
 use super::verify::findings_between_segments;
-use super::{lost_start, repair_outcomes, revived_keys, rewrite};
+use super::{repair_outcomes, revived_keys, rewrite};
 use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{FileSystem, OsFileSystem};
@@ -22,6 +23,7 @@ use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{LogsFolder, OutcomeWatch, SharedCatalog};
 use crate::log::single::bounds::Bounds;
+use crate::log::single::opening::inventory::{ExpectedEnd, Purpose, find_lost_start};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 
 /// The changes that the user allows a repair to make.
@@ -55,12 +57,20 @@ pub(in crate::log) fn plan_in(
         return Err(LogError::InUse { dir: dir.path });
     }
     let Checked { mut steps, unrepairable, .. } = check(&dir, catalog)?;
-    let lost = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, catalog))?;
+    let lost = lost_start(&dir, catalog)?;
     steps.extend(lost.map(|offsets| RepairStep::AcceptLostStart { offsets }));
     if !incomplete_copies(&dir)?.is_empty() {
         steps.push(RepairStep::AcceptIncompleteCopy);
     }
     Ok((Plan { steps }, unrepairable))
+}
+
+fn lost_start(
+    dir: &LogDir,
+    catalog: Option<&Arc<SharedCatalog>>,
+) -> Result<Option<Range<Offset>>, LogError> {
+    let oldest = dir.list()?.segments.first().map_or(Offset(0), |oldest| oldest.base);
+    find_lost_start(dir, oldest, OutcomeWatch::new(dir, catalog).deleted_to()?)
 }
 
 /// The directories that are marked as unfinished copies: those of the named logs, and then `dir` itself.
@@ -109,11 +119,13 @@ pub(in crate::log) fn carry_out(
     let (mut repaired, unrepairable) =
         repair_segments(&dir, catalog, &mut lock, consent, quarantine)?;
 
-    if let Some(offsets) = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, catalog))? {
+    if let Some(offsets) = lost_start(&dir, catalog)? {
         match consent {
             Consent::Lossless => repaired.left.push(RepairStep::AcceptLostStart { offsets }),
             Consent::AcceptLoss => {
-                lost_start::accept(&dir, &offsets)?;
+                if let Some(bounds) = Bounds::load(&dir)? {
+                    Bounds { first: offsets.end, ..bounds }.save_durably(&dir)?;
+                }
                 repaired.done.push(RepairStep::AcceptLostStart { offsets });
             }
         }
@@ -211,8 +223,7 @@ fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, 
     let examined = checks.into_iter().map(|check| check.examined).collect();
     let mut planned = recover::make_plan(dir, examined);
     let bounds = Bounds::load(dir)?;
-    planned.check_bounds(dir, bounds);
-    planned.check_end(dir);
+    ExpectedEnd { bounds, purpose: Purpose::Repair }.check(dir, &mut planned)?;
     let mut watch = OutcomeWatch::new(dir, catalog);
     unrepairable.extend(revived_keys::findings(dir, &planned.kept, &mut watch, None)?);
 

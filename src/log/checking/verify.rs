@@ -7,9 +7,9 @@ use super::all_segments::check_all;
 use super::finding::{Finding, FindingKind};
 use super::repair_plan::{self, RepairStep};
 use super::segment_check::{Counts, SegmentCheck};
-use super::{entries, losses, lost_start, outcomes_check, replacement, replica, revived_keys};
+use super::{entries, losses, outcomes_check, replacement, replica, revived_keys};
 use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::{Listing, LogDir};
+use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{FileSystem, OsFileSystem};
 use crate::log::base::types::{
     CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail,
@@ -17,7 +17,7 @@ use crate::log::base::types::{
 use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::segment::corruption;
-use crate::log::single::bounds::{Bounds, lost_start_damage};
+use crate::log::single::opening::inventory::{ExpectedEnd, Inventory, Purpose, find_lost_start};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 use crate::log::single::opening::segment_state::State;
 
@@ -102,9 +102,8 @@ pub(in crate::log) fn verify_in(
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<(Report, Vec<RepairStep>), LogError> {
     let mut live_writer = dir.has_writer()?;
-    let Listing { strays, has_bounds, .. } = dir.list()?;
-    // The bounds are read first, since a writer that comes and goes meanwhile saves a later end.
-    let bounds = if has_bounds { Bounds::load(&dir)? } else { None };
+    let strays = dir.list()?.strays;
+    let expected = ExpectedEnd::load(&dir, Purpose::Check)?;
     let mut checks = check_all(&dir, live_writer, progress)?;
     if dir.has_writer()? != live_writer {
         // A writer has started or ended, and what it changed during the check may look like damage.
@@ -134,8 +133,18 @@ pub(in crate::log) fn verify_in(
 
     let mut planned = recover::make_plan(&dir, examined);
     if !live_writer && node.is_none() {
-        planned.check_bounds(&dir, bounds);
-        planned.check_end(&dir);
+        expected.check(&dir, &mut planned)?;
+    }
+    let mut watch = OutcomeWatch::new(&dir, catalog);
+    let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
+    let lost_start = match node {
+        Some(_) => None,
+        None => find_lost_start(&dir, lowest_offset, watch.deleted_to()?)?,
+    };
+    let inventory = Inventory::take(&dir, lost_start, &planned.recovery, planned.stored_end());
+    findings.extend(inventory.damage(Purpose::Check).map(damage));
+    if let Some(lost_end) = findings.last_mut().filter(|_| planned.is_end_unknown) {
+        lost_end.message += ". The log wasn't closed, so later records may be missing, too";
     }
     findings.extend(planned_findings(&dir, &planned));
     if !live_writer && entries::are_being_removed(&dir)? {
@@ -143,14 +152,10 @@ pub(in crate::log) fn verify_in(
     }
     findings.extend(of_node);
 
-    let mut watch = OutcomeWatch::new(&dir, catalog);
     if let Some((root, id)) = &node {
         compare_with_checkpoint(root, (&dir, *id), catalog, &mut findings)?;
-    } else if let Some(lost) = lost_start::find(&dir, &mut watch)? {
-        findings.push(damage(&lost_start_damage(&dir, &lost)));
     }
     findings.extend(revived_keys::findings(&dir, &planned.kept, &mut watch, node.as_ref())?);
-    let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
     findings.extend(outcomes_check::finding(&dir, watch, highest, lowest_offset)?);
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.extend(incomplete_copy(&dir, lowest_offset));
@@ -163,7 +168,7 @@ pub(in crate::log) fn verify_in(
         records: sum(|counts| counts.n_records),
         store_bytes: sum(|counts| counts.n_bytes),
         lowest_offset,
-        next_offset: planned.kept.iter().map(|kept| kept.next()).max().unwrap_or(lowest_offset),
+        next_offset: planned.stored_end().unwrap_or(lowest_offset),
         unchecksummed: sum(|counts| counts.n_unchecksummed),
         lost: sum(|counts| counts.n_lost),
         live_writer,
@@ -258,11 +263,10 @@ pub(super) fn findings_between_segments(dir: &LogDir, checks: &[SegmentCheck]) -
     findings
 }
 
-/// Findings from looking at all segments together, as opening does.
+/// The findings that recovery mends, from looking at all segments together, as opening does.
 fn planned_findings(dir: &LogDir, planned: &RecoveryPlan) -> Vec<Finding> {
-    let recovery = &planned.recovery;
-    let mut findings: Vec<Finding> = recovery.damage.iter().map(damage).collect();
-    findings.extend(recovery.torn_tails.iter().map(|tail| torn_tail(dir, tail)));
+    let torn_tails = planned.recovery.torn_tails.iter();
+    let mut findings = Vec::from_iter(torn_tails.map(|tail| torn_tail(dir, tail)));
     findings.extend(planned.leftovers.iter().map(|files| Finding {
         kind: FindingKind::EmptyLeftover,
         segment: files.base,

@@ -67,7 +67,7 @@ pub(crate) struct BackupDir {
     logs: LogSet,
     /// Whether logs without a setting of their own are compressed.
     pub(crate) compresses: bool,
-    /// Whether the logs get bounds. Those of a restore don't, since a plain `append` may continue them.
+    /// Whether logs with a single segment get bounds, too. Those of a restore don't, like those of a plain `append`.
     pub(crate) keeps_bounds: bool,
     /// Whether opening the backup has created its default log.
     pub(crate) is_new: bool,

@@ -20,6 +20,7 @@ use crate::log::checking::quarantine::Quarantine;
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::handles::reader::LogReader;
 use crate::log::log::Log;
+use crate::log::single::opening::inventory::Purpose;
 
 /// Which logs get a gap, and how wide it is.
 #[derive(Clone, Copy, Debug)]
@@ -65,9 +66,11 @@ fn find_shortfall(
     log: &LogReader,
     lost_end: Option<Range<Offset>>,
 ) -> Result<Option<Shortfall>, LogError> {
-    let mut missing = Vec::from_iter(log.lost_start()?.filter(|lost| lost.end > entry.deleted_to));
-    for damage in log.recovery().damage {
-        let CorruptReason::Missing { next } = damage.reason else { return Err(damage.into()) };
+    let mut missing = Vec::new();
+    for damage in log.inventory()?.damage(Purpose::Promote) {
+        let CorruptReason::Missing { next } = damage.reason else {
+            return Err(damage.clone().into());
+        };
         missing.push(damage.offset..next);
     }
 

@@ -13,17 +13,16 @@ use crate::log::base::types::Offset;
 use crate::log::base::types::{CatalogError, CorruptReason, Corruption, LogError, LogId, LogName};
 use crate::log::catalog::{
     Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
-    OutcomeWatch, SharedCatalog,
+    SharedCatalog,
 };
 use crate::log::checking::dump::dump_outcomes;
 use crate::log::checking::finding::Finding;
-use crate::log::checking::lost_start;
 use crate::log::checking::repair::{self, Consent, Repaired};
 use crate::log::checking::repair_plan::{Plan, RepairStep};
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::{LogReader, Writers};
 use crate::log::log::Log;
-use crate::log::single::bounds::{Bounds, lost_start_damage};
+use crate::log::single::bounds::Bounds;
 use crate::log::single::transactions::Outcomes;
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
@@ -105,10 +104,10 @@ impl CatalogReader {
         Ok(existing_dir(&self.file.folder, log)?.path)
     }
 
-    /// Like [`CatalogReader::locate`], also for a log that has lost all of its segments, if its end is still known.
+    /// Like [`CatalogReader::locate`], also for a log that has lost all of its segments, if its bounds are still there.
     pub(crate) fn locate_for_repair(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
         let dir = self.file.folder.log_dir(&log.name, log.id);
-        if Bounds::is_end_saved(&dir) { Ok(dir.path) } else { self.locate(log) }
+        if matches!(Bounds::load(&dir), Ok(Some(_))) { Ok(dir.path) } else { self.locate(log) }
     }
 
     /// Whether a log has had records, but has no saved end. This doesn't open the log, since it is asked of all logs.
@@ -159,11 +158,7 @@ impl CatalogReader {
         dir: &Path,
         offsets: &Range<u64>,
     ) -> Result<Vec<Corruption>, LogError> {
-        let log_dir = self.open_dir(dir)?;
-        let mut watch = OutcomeWatch::new(&log_dir, self.shared_with(dir));
-        let lost_start = lost_start::find(&log_dir, &mut watch)?;
-        let mut damage = Vec::from_iter(lost_start.map(|lost| lost_start_damage(&log_dir, &lost)));
-        damage.extend(self.read_at(dir)?.recovery().damage);
+        let mut damage = Vec::from_iter(self.read_at(dir)?.inventory()?.losses().cloned());
         damage.retain(|gap| match gap.reason {
             CorruptReason::Missing { next } => gap.offset.0 < offsets.end && offsets.start < next.0,
             _ => false,

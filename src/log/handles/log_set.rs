@@ -19,6 +19,7 @@ use crate::log::catalog::{
 };
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::log::Log;
+use crate::log::single::opening::inventory::Purpose;
 
 /// The named logs of a directory. Each is a plain log directory below `logs/`, with a writer of its own.
 ///
@@ -272,7 +273,7 @@ impl LogSet {
         self.file().folder.note_deleted_by(changes);
     }
 
-    /// Locks a named log that is to be deleted. `None` if its directory is gone.
+    /// Locks a named log. `None` if its directory is gone.
     fn exclude_writer(&self, name: &LogName, id: LogId) -> Result<Option<WriterLock>, LogError> {
         match WriterLock::take(&self.file().folder.log_dir(name, id)) {
             Err(LogError::NoSuchLog { .. } | LogError::DanglingLink { .. }) => Ok(None),
@@ -316,7 +317,29 @@ impl LogSet {
     /// # Errors
     /// A [`CatalogError`] such as `NoSuchLog` or `LogMissing`; the errors of [`Log::open`].
     pub fn get(&self, name: &LogName) -> Result<Log, LogError> {
-        self.get_by(name, LogSet::open_entry)
+        self.get_for(Purpose::Append, name)
+    }
+
+    /// Like [`LogSet::get`], with the policy for lost segments that belongs to the purpose.
+    pub(crate) fn get_for(&self, purpose: Purpose, name: &LogName) -> Result<Log, LogError> {
+        match self.get_by(name, LogSet::open_entry) {
+            Err(LogError::Catalog(CatalogError::LogMissing { .. }))
+                if self.continue_after_lost_segments(purpose, name)? =>
+            {
+                self.get_by(name, LogSet::open_entry)
+            }
+            opened => opened,
+        }
+    }
+
+    fn continue_after_lost_segments(
+        &self,
+        purpose: Purpose,
+        name: &LogName,
+    ) -> Result<bool, LogError> {
+        let id = self.list()?.get(name)?.id;
+        let Some(_lock) = self.exclude_writer(name, id)? else { return Ok(false) };
+        Log::continue_after_lost_segments(&self.file().folder.log_dir(name, id), purpose, Offset(0))
     }
 
     /// Like [`LogSet::get`], for a caller that appends nothing. A backup can be continued afterwards.

@@ -29,6 +29,7 @@ use crate::log::base::types::{GapList, LogError, Offset, Recovery};
 use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
 use crate::log::segment::own_store::{FirstFrame, FirstFrames};
 use crate::log::single::bounds::Bounds;
+use crate::log::single::opening::inventory::{Inventory, Purpose, find_lost_start};
 use crate::log::single::opening::segment_state::CleanSegment;
 use crate::log::single::reading::ends::Ends;
 use crate::log::single::reading::frames::{FrameForm, Frames};
@@ -169,15 +170,25 @@ impl LogReader {
         self.last.lock().recovery.clone()
     }
 
-    /// The offsets that the log should have before its oldest segment, even if they are deleted.
+    /// The offsets that are missing before the oldest segment.
     pub(crate) fn lost_start(&self) -> Result<Option<Range<Offset>>, LogError> {
-        let oldest = self.view.segments_start();
-        Ok(Bounds::load(&self.dir)?.and_then(|bounds| bounds.missing_before(oldest)))
+        find_lost_start(&self.dir, self.view.segments_start(), self.view.visibility().deleted_to())
+    }
+
+    /// What was missing or damaged at the last refresh.
+    pub(crate) fn inventory(&self) -> Result<Inventory, LogError> {
+        Ok(Inventory::take(&self.dir, self.lost_start()?, &self.recovery(), self.view.stored_end()))
+    }
+
+    /// Like [`LogReader::recovery`], with all the damage that a check has to report.
+    pub(crate) fn checked_recovery(&self) -> Result<Recovery, LogError> {
+        let damage = self.inventory()?.damage(Purpose::Check).cloned().collect();
+        Ok(Recovery { damage, ..self.recovery() })
     }
 
     /// Saves the start of a log that has no bounds. Nobody may open it for writing meanwhile.
     pub(super) fn save_start(&self) -> Result<(), LogError> {
-        Bounds::without_end(self.view.segments_start()).save(&self.dir)
+        Bounds::without_end(self.view.segments_start()).save(&self.dir).map(drop)
     }
 
     /// Saves the bounds of a log that needs no recovery, and has no saved end. Nobody may open it for writing meanwhile.
@@ -192,9 +203,9 @@ impl LogReader {
 
     /// Saves the log's bounds with this end. Nobody may open it for writing meanwhile.
     pub(in crate::log) fn save_end(&self, end: Offset) -> Result<(), LogError> {
-        let first = self.lost_start()?.map_or(self.view.segments_start(), |lost| lost.start);
-        // The old file may be the only proof of a lost start, so it has to outlast a failed write.
-        Bounds { first, end }.overwrite(&self.dir).map(drop)
+        let oldest = self.view.segments_start();
+        let first = Bounds::load(&self.dir)?.map_or(oldest, |saved| saved.first.min(oldest));
+        Bounds::new(first, end).save(&self.dir).map(drop)
     }
 
     /// Reads one record.

@@ -77,8 +77,6 @@ impl Log {
             return Err(LogError::Committed { offset, committed: batch.end() });
         }
 
-        writer.withdraw_start()?;
-        self.withdraw_bounds()?;
         self.dir.remove_producers()?;
         writer.truncate_after(offset, committing)
     }

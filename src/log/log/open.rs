@@ -17,9 +17,9 @@ use crate::log::base::types::{
 use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
 use crate::log::segment::Lookup;
-use crate::log::single::bounds::Bounds;
-use crate::log::single::opening::bounds_state::KeptBounds;
+use crate::log::single::bounds::{Bounds, create_empty_segment};
 use crate::log::single::opening::examine::{self, OtherWriter};
+use crate::log::single::opening::inventory::{ExpectedEnd, Purpose};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 use crate::log::single::opening::segment_state::SegmentReport;
 use crate::log::single::reading::outcome_sources::OutcomeSources;
@@ -39,11 +39,20 @@ enum Names {
     SyncedByCheckpoint,
 }
 
+/// Who keeps the file with a standalone log's bounds current.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BoundsKeeper {
+    Writer,
+    Backup,
+}
+
 impl Log {
     /// Opens the log in `dir` and recovers it. Creates the directory if it's missing.
     ///
     /// A damaged log opens for reading only: appends are rejected, and [`Log::recovery`] describes
     /// the damage. For a named log, the directory's catalog is read, too: it says which transactions are open.
+    ///
+    /// A log that has had several segments, and has lost all of them, continues after their offsets.
     ///
     /// # Errors
     /// `InUse` if another writer has the log open, `ClusterMember` if only a cluster node may write to it,
@@ -60,6 +69,15 @@ impl Log {
         Log::open(dir.as_ref(), LogConfig::default())
     }
 
+    /// Like [`Log::open`], with the policy for lost segments that belongs to the purpose.
+    pub(crate) fn open_for(
+        purpose: Purpose,
+        dir: &Path,
+        config: LogConfig,
+    ) -> Result<Log, LogError> {
+        Log::open_as(purpose, Arc::new(OsFileSystem), dir, config, None)
+    }
+
     /// Like [`Log::open`], on a file system that the caller provides.
     ///
     /// # Errors
@@ -69,11 +87,21 @@ impl Log {
         dir: &Path,
         config: LogConfig,
     ) -> Result<Log, LogError> {
-        Log::open_listed(fs, dir, config, None)
+        Log::open_as(Purpose::Append, fs, dir, config, None)
     }
 
-    /// Like [`Log::open_on`], for a caller that may have the catalog and the log's part of it already.
+    /// Opens a log as a server does, for a caller that may have the catalog and the log's part of it already.
     pub(in crate::log) fn open_listed(
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
+        config: LogConfig,
+        listed: Option<(&Arc<SharedCatalog>, &LogEntry)>,
+    ) -> Result<Log, LogError> {
+        Log::open_as(Purpose::Serve, fs, dir, config, listed)
+    }
+
+    fn open_as(
+        purpose: Purpose,
         fs: Arc<dyn FileSystem>,
         dir: &Path,
         config: LogConfig,
@@ -85,6 +113,7 @@ impl Log {
         let lock = WriterLock::take(&dir)?;
         // Again, since a node may have been created while this waited for the lock.
         RaftDir::reject_member(&dir)?;
+        Log::continue_after_lost_segments(&dir, purpose, config.initial_offset)?;
         let log = Log::recover(dir, lock, config, Role::Standalone)?;
         log.may_have_copy_time.store(true, Ordering::Relaxed);
         let (catalog, entry) = listed.unzip();
@@ -137,7 +166,7 @@ impl Log {
         lock: WriterLock,
         config: LogConfig,
     ) -> Result<Log, LogError> {
-        let recover_segments = |dir: &LogDir, listing, bounds: &KeptBounds, config: &LogConfig| {
+        let recover_segments = |dir: &LogDir, listing, bounds, config: &LogConfig| {
             let listing = remove_indexes_of_lost_end(dir, listing)?;
             let plan = recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)?;
             let Some(last_damaged) = last_before_hole(&plan.recovery) else { return Ok(plan) };
@@ -148,8 +177,14 @@ impl Log {
             }
             recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)
         };
-        let no_bounds = |_: &LogDir, _: &Listing, _: &LogConfig| Ok(KeptBounds::default());
-        Log::recover_with(dir, lock, config, Role::Standalone, no_bounds, recover_segments)
+        Log::recover_with(
+            dir,
+            lock,
+            config,
+            Role::Standalone,
+            BoundsKeeper::Backup,
+            recover_segments,
+        )
     }
 
     /// Like [`Log::recover_copy`], for a named log with this entry in the backup's catalog.
@@ -176,11 +211,11 @@ impl Log {
         recover_segments: impl FnOnce(
             &LogDir,
             Listing,
-            &KeptBounds,
+            Option<Bounds>,
             &LogConfig,
         ) -> Result<RecoveryPlan, LogError>,
     ) -> Result<Log, LogError> {
-        Log::recover_with(dir, lock, config, role, KeptBounds::load, recover_segments)
+        Log::recover_with(dir, lock, config, role, BoundsKeeper::Writer, recover_segments)
     }
 
     fn recover_with(
@@ -188,21 +223,24 @@ impl Log {
         mut lock: WriterLock,
         config: LogConfig,
         role: Role,
-        load_bounds: fn(&LogDir, &Listing, &LogConfig) -> Result<KeptBounds, LogError>,
+        keeper: BoundsKeeper,
         recover_segments: impl FnOnce(
             &LogDir,
             Listing,
-            &KeptBounds,
+            Option<Bounds>,
             &LogConfig,
         ) -> Result<RecoveryPlan, LogError>,
     ) -> Result<Log, LogError> {
         let mut stopwatch = Stopwatch::start(config.observer.as_ref());
-        let listing = dir.list()?;
+        let mut listing = dir.list()?;
         let outcomes = listing.has_outcomes.then(|| OutcomeSources::of_file(&dir)).transpose()?;
         let may_lose_lock = lock.is_on_linked_store(&dir);
-        let bounds = load_bounds(&dir, &listing, &config)?;
-        let listing = bounds.ensure_segment(&dir, listing)?;
-        let plan = recover_segments(&dir, listing, &bounds, &config)?;
+        let bounds = match keeper {
+            BoundsKeeper::Writer => Log::load_bounds(&dir, &mut listing, &config)?,
+            BoundsKeeper::Backup => None,
+        };
+        let has_bounds = listing.has_bounds;
+        let plan = recover_segments(&dir, listing, bounds, &config)?;
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());
         }
@@ -252,7 +290,7 @@ impl Log {
             syncing: Mutex::default(),
             packing: Mutex::default(),
             saving: Mutex::default(),
-            bounds: Mutex::new(bounds),
+            missing_start: Mutex::default(),
             has_producer_table: AtomicBool::new(false),
             may_have_copy_time: AtomicBool::new(false),
             view,
@@ -264,7 +302,9 @@ impl Log {
             dir,
             removing: Mutex::new(lock),
         };
-        log.continue_bounds();
+        if keeper == BoundsKeeper::Writer && log.config.commit == CommitPolicy::OnAppend {
+            log.begin_bounds(bounds, has_bounds);
+        }
         Ok(log)
     }
 }
@@ -273,7 +313,7 @@ impl Log {
 fn recover_all(
     dir: &LogDir,
     listing: Listing,
-    bounds: &KeptBounds,
+    bounds: Option<Bounds>,
     config: &LogConfig,
     names: Names,
 ) -> Result<RecoveryPlan, LogError> {
@@ -307,13 +347,8 @@ fn recover_all(
 
     let examined: Result<Vec<_>, LogError> = (0..).zip(segments).map(examine).collect();
     let mut plan = recover::make_plan(dir, examined?);
-    plan.check_bounds(dir, bounds.found);
-    // A node's checkpoint says where its logs end, and a copy may not have got there yet.
-    if plan.is_compacted()
-        && config.commit == CommitPolicy::OnAppend
-        && !dir.is_in_incomplete_copy()
-    {
-        plan.check_end(dir);
+    if config.commit == CommitPolicy::OnAppend {
+        ExpectedEnd { bounds, purpose: Purpose::Append }.check(dir, &mut plan)?;
     }
 
     if plan.recovery.damage.is_empty() {
@@ -322,7 +357,6 @@ fn recover_all(
         if names == Names::MayBeUnsynced || !plan.recovery.is_clean() {
             sync_names(dir, config, &plan)?;
         }
-        bounds.begin_writing(dir)?;
     }
     Ok(plan)
 }
@@ -333,12 +367,14 @@ fn remove_indexes_of_lost_end(dir: &LogDir, listing: Listing) -> Result<Listing,
     let n_kept = listing.segments.iter().rposition(|files| files.has_store).map_or(0, |at| at + 1);
     let lost = &listing.segments[n_kept..];
     let Some(newest) = lost.last() else { return Ok(listing) };
-    let found = Bounds::load(dir)?;
-    if found.is_none_or(|bounds| bounds.end <= newest.base) {
+    let Some(bounds) = Bounds::load(dir)?.filter(|bounds| bounds.end > newest.base) else {
         return Ok(listing);
-    }
+    };
     lost.iter().rev().try_for_each(|files| dir.remove_segment(*files))?;
-    KeptBounds { found, ..KeptBounds::default() }.ensure_segment(dir, dir.list()?)
+    if n_kept == 0 {
+        create_empty_segment(dir, bounds.start_without_segments())?;
+    }
+    dir.list()
 }
 
 /// If all damage consists of missing stores: the base offset of the last segment that lacks its store, or is followed

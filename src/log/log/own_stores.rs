@@ -1,5 +1,6 @@
 //! Lets a server's log recognize its own stores. `segment/own_store.rs` says how.
 
+use crate::log::base::types::LogError;
 use crate::log::log::Log;
 use crate::log::segment::Segment;
 use crate::log::segment::own_store::{FirstFrame, FirstFrames};
@@ -17,11 +18,15 @@ impl Log {
         }
     }
 
-    /// Makes a standalone log reject appends if its active store was deleted or replaced, and returns whether this call
-    /// has done so. Waits for the writer only then.
+    /// Makes a standalone log reject appends if its active store was deleted or replaced, and returns whether that is
+    /// why it rejects them. A sync may have found the loss first. Waits for the writer only if the store is lost.
     pub(crate) fn reject_if_store_is_lost(&self) -> bool {
-        self.view.lost_active(Segment::is_removed_or_replaced).is_some()
-            && self.writer().check_store().is_err()
+        if self.view.lost_active(Segment::is_removed_or_replaced).is_none() {
+            return false;
+        }
+        let mut writer = self.writer();
+        let rejection = writer.check_store().err().or_else(|| writer.rejection());
+        matches!(rejection, Some(LogError::StoreLost { .. }))
     }
 
     /// Whether someone has deleted a store that is still open, so that its records are gone once it is closed.

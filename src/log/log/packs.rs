@@ -272,13 +272,13 @@ impl Log {
         new.rename_index()?;
         let rest = self.view.segment_of(&self.dir, pack);
         let mut writer = self.writer();
-        writer.raise_start(pack.head.base)?;
+        let raised_start = writer.raise_start(pack.head.base)?;
         let mut segments = self.view.segments().with_pack(rest);
         segments.remove_first(1);
         self.view.set_segments_start(pack.head.base);
         self.view.set_segments(segments);
         drop(writer);
-        self.sync_start()?;
+        self.sync_start(raised_start)?;
         let remove = || self.dir.remove_segment(SegmentFiles::whole(base));
         lock.pass_on(&self.dir, pack.head.base, remove)
     }

@@ -2,9 +2,11 @@
 //!
 //! Invariant: readers no longer see a segment when its files are removed.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::log::base::system::dir::SegmentFiles;
+use crate::log::base::system::fs::StorageFile;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{CommitPolicy, LogError, Offset};
 use crate::log::log::Log;
@@ -19,6 +21,13 @@ const MAX_REMOVED_TOGETHER: usize = 64;
 enum Removal {
     Partial,
     Complete,
+}
+
+/// A segment that readers no longer see.
+struct Hidden {
+    base: Offset,
+    /// The file with the log's bounds, which has to be synced before the segment is removed.
+    raised_start: Option<Arc<dyn StorageFile>>,
 }
 
 impl Log {
@@ -134,10 +143,10 @@ impl Log {
         n_removed: &mut usize,
     ) -> Result<Removal, LogError> {
         while *n_removed < MAX_REMOVED_TOGETHER {
-            let Some(oldest) = self.hide(*n_removed, offset)? else {
+            let Some(Hidden { base: oldest, raised_start }) = self.hide(*n_removed, offset)? else {
                 return Ok(Removal::Complete);
             };
-            self.sync_start()?;
+            self.sync_start(raised_start)?;
             let remove = || self.dir.remove_segment(SegmentFiles::whole(oldest));
             lock.pass_on(&self.dir, self.view.segments_start(), remove)?;
             *n_removed += 1;
@@ -146,8 +155,8 @@ impl Log {
     }
 
     /// Hides segment `number` of the list from readers, if it lies wholly below `offset` and isn't
-    /// the active one. It has to be the oldest that they still see. Returns its base offset.
-    fn hide(&self, number: usize, offset: Offset) -> Result<Option<Offset>, LogError> {
+    /// the active one. It has to be the oldest that they still see.
+    fn hide(&self, number: usize, offset: Offset) -> Result<Option<Hidden>, LogError> {
         let mut writer = self.group_commit.writer();
         if let Some(rejection) = writer.permanent_rejection() {
             return Err(rejection);
@@ -160,8 +169,8 @@ impl Log {
         if oldest.next() > offset {
             return Ok(None);
         }
-        writer.raise_start(second.base)?;
+        let raised_start = writer.raise_start(second.base)?;
         self.view.set_segments_start(second.base);
-        Ok(Some(oldest.base))
+        Ok(Some(Hidden { base: oldest.base, raised_start }))
     }
 }

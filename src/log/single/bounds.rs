@@ -1,9 +1,11 @@
 //! The offsets that a standalone log should have. Its segments alone can't show that the first or the last of them is
-//! missing.
+//! missing. Only [`Bounds`] writes that file.
 //!
-//! Invariant: the file never claims a record that was removed on purpose, or that wasn't durable. So it has an end only
-//! while the log is closed, and its start is raised before a segment is removed. Only a raised start needs a sync,
-//! since a file that is missing or torn claims nothing.
+//! Invariants
+//! - The file never claims a record or a segment that was removed on purpose, or that wasn't durable. So it has an end
+//!   only while the log is closed, and its start is raised before a segment is removed. Only a raised start needs a
+//!   sync, since a file that is missing or torn claims nothing.
+//! - The file is overwritten in place, so a kill doesn't erase what it proves.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -12,6 +14,9 @@ use crate::log::base::format::item::{self, FileKind};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{self, Access, StorageFile};
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
+
+/// How many offsets a log skips if nobody knows where it has ended. A promotion skips as many by default.
+pub(in crate::log) const DEFAULT_GAP_OFFSETS: u64 = 10_000_000;
 
 const KIND: FileKind = FileKind::Bounds;
 
@@ -23,16 +28,54 @@ pub(in crate::log) struct Bounds {
     pub(in crate::log) first: Offset,
     /// 0 while the log is open, and after a crash.
     pub(in crate::log) end: Offset,
+    /// Set while the log is open, and after a crash.
+    pub(in crate::log) progress: Option<WriterProgress>,
+}
+
+/// How far the writer of an open log has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::log) struct WriterProgress {
+    /// The base offset of the newest segment, whose name is durable.
+    pub(in crate::log) newest_base: Offset,
+    /// The offsets below this one were given out. Their records may not be durable, so this proves no loss.
+    pub(in crate::log) given_to: Offset,
 }
 
 impl Bounds {
-    /// The bounds of an open log, whose end keeps moving.
+    pub(in crate::log) const fn new(first: Offset, end: Offset) -> Bounds {
+        Bounds { first, end, progress: None }
+    }
+
+    /// Bounds that claim only a start.
     pub(in crate::log) const fn without_end(first: Offset) -> Bounds {
-        Bounds { first, end: Offset(0) }
+        Bounds::new(first, Offset(0))
     }
 
     pub(in crate::log) const fn has_end(&self) -> bool {
         self.end.0 > 0
+    }
+
+    /// The lowest end that the log may have had, if its newest segment had a record.
+    pub(in crate::log) fn least_end(self) -> Offset {
+        match self.progress {
+            _ if self.has_end() => self.end,
+            Some(progress) => progress.given_to.max(progress.newest_base.next()),
+            None => self.first.next(),
+        }
+    }
+
+    /// The offset at which a log that has lost its end can continue without giving out an offset twice.
+    pub(in crate::log) fn safe_end(self) -> Offset {
+        if self.has_end() {
+            return self.end;
+        }
+        let given_to = self.progress.map_or(self.first, |progress| progress.given_to);
+        Offset(given_to.0.saturating_add(DEFAULT_GAP_OFFSETS))
+    }
+
+    /// Where a log that has lost all segments begins. A repair needs at least one tombstone to mark its end.
+    pub(in crate::log) fn start_without_segments(self) -> Offset {
+        self.first.min(Offset(self.least_end().0 - 1))
     }
 
     /// `None` if there is no valid file. A bad sector in it must not keep an intact log from opening.
@@ -47,9 +90,16 @@ impl Bounds {
             tracing::warn!(%error, "{} can't be read, and is ignored", path.display());
             0
         });
-        let Some((message, [])) = item::split(&bytes[..n_read]) else { return Ok(None) };
+
+        // A kill may have left the rest of a longer item after this one.
+        let Some((message, _)) = item::split(&bytes[..n_read]) else { return Ok(None) };
         let decoded = item::decode(KIND, message, |message| {
-            Ok(Bounds { first: Offset(message.number(3)?), end: Offset(message.number(4)?) })
+            let first = Offset(message.number(3)?);
+            let end = Offset(message.number(4)?);
+            let newest_base = message.number(5)?.checked_sub(1).map(Offset);
+            let given_to = Offset(message.number(6)?);
+            let progress = newest_base.map(|newest_base| WriterProgress { newest_base, given_to });
+            Ok(Bounds { first, end, progress })
         });
         Ok(decoded.ok())
     }
@@ -59,63 +109,16 @@ impl Bounds {
         matches!(Bounds::load(dir), Ok(Some(bounds)) if bounds.has_end())
     }
 
-    pub(in crate::log) fn save(self, dir: &LogDir) -> Result<(), LogError> {
-        Bounds::remove(dir)?;
-        self.write(dir, Access::CreateNew)
-    }
-
-    /// Saves the same bounds again, so that the file is as young as the newest segment. The file stays in place: after
-    /// a power cut, a new one could show what its inode has had before.
-    pub(in crate::log) fn renew(self, dir: &LogDir) -> Result<(), LogError> {
-        if Bounds::load(dir)? == Some(self) {
-            self.write(dir, Access::ReadWrite)
-        } else {
-            self.save(dir)
-        }
-    }
-
-    fn encode(self) -> Result<Vec<u8>, LogError> {
-        item::encode(KIND, |message| {
+    /// Saves the bounds without a sync, and returns the file.
+    pub(in crate::log) fn save(self, dir: &LogDir) -> Result<Arc<dyn StorageFile>, LogError> {
+        let bytes = item::encode(KIND, |message| {
             message.number(3, self.first.0);
             message.number(4, self.end.0);
-        })
-    }
-
-    fn write(self, dir: &LogDir, access: Access) -> Result<(), LogError> {
-        let bytes = self.encode()?;
-        let path = dir.bounds_path();
-        let file = dir.open_file(&path, access)?;
-        fs::write_full(&*file, &bytes, 0).map_err(|error| LogError::io("write", &path, error))
-    }
-
-    /// Makes a raised start durable, if there is a file. On a file system without a journal, a power cut could
-    /// otherwise bring the earlier start back, and records that were removed on purpose would count as lost.
-    pub(in crate::log) fn sync(dir: &LogDir) -> Result<(), LogError> {
-        let path = dir.bounds_path();
-        match dir.open_file(&path, Access::ReadWrite) {
-            Err(error) if error.is_not_found() => Ok(()),
-            opened => opened?.sync_all().map_err(|error| LogError::io("sync", &path, error)),
-        }
-    }
-
-    /// The removal is durable after the next sync of the directory, which precedes the removal of any store.
-    pub(in crate::log) fn remove(dir: &LogDir) -> Result<(), LogError> {
-        dir.remove_if_there(&dir.bounds_path())
-    }
-
-    /// Where a log that has lost all segments begins. A repair needs at least one tombstone to mark its end.
-    pub(in crate::log) fn start_without_segments(self) -> Offset {
-        self.first.min(Offset(self.end.0.saturating_sub(1)))
-    }
-
-    /// The offsets that are missing before a log whose oldest segment is now at `base`.
-    pub(in crate::log) fn missing_before(self, base: Offset) -> Option<Range<Offset>> {
-        (self.first < base).then_some(self.first..base)
-    }
-
-    /// Like [`Bounds::save`], but the file stays, so a kill doesn't erase what it proves. Returns it for a sync.
-    pub(in crate::log) fn overwrite(self, dir: &LogDir) -> Result<Arc<dyn StorageFile>, LogError> {
-        let bytes = self.encode()?;
+            if let Some(progress) = self.progress {
+                message.number(5, progress.newest_base.0.saturating_add(1));
+                message.number(6, progress.given_to.0);
+            }
+        })?;
         let path = dir.bounds_path();
         let file = match dir.open_unshared(&path) {
             Err(error) if error.is_not_found() => dir.open_file(&path, Access::CreateNew)?,
@@ -126,6 +129,25 @@ impl Bounds {
             .map_err(|error| LogError::io("write", &path, error))?;
         Ok(file)
     }
+
+    pub(in crate::log) fn save_durably(self, dir: &LogDir) -> Result<(), LogError> {
+        let synced = self.save(dir)?.sync_all();
+        synced.map_err(|error| LogError::io("sync", &dir.bounds_path(), error))?;
+        dir.sync()
+    }
+
+    /// The removal is durable after the next sync of the directory, which precedes the removal of any store.
+    pub(in crate::log) fn remove(dir: &LogDir) -> Result<(), LogError> {
+        dir.remove_if_there(&dir.bounds_path())
+    }
+}
+
+/// Durably gives a log that has lost all segments an empty one.
+pub(in crate::log) fn create_empty_segment(dir: &LogDir, base: Offset) -> Result<(), LogError> {
+    for path in [dir.store_path(base), dir.index_path(base)] {
+        dir.replace_file(&path, |_| Ok(()))?;
+    }
+    Ok(())
 }
 
 /// Describes offsets that are missing before a log's oldest segment.

@@ -326,7 +326,8 @@ pub(super) fn summary(
 ) -> Option<LogSummary> {
     match table.log(entry) {
         Ok(log) => {
-            let problem = log.problem().map(|problem| problem.to_string());
+            let lost_start = || Some(LogSummary::lost_start_problem(log.lost_start()?.start));
+            let problem = log.problem().map(|problem| problem.to_string()).or_else(lost_start);
             let summary =
                 LogSummary::of(entry, &log.segments(), problem).with_waiting_retention(catalog);
             let lowest = log.log_start();

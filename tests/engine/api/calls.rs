@@ -10,8 +10,8 @@ use proglog::log::{
 use proglog::testing::private_methods::*;
 
 use crate::support::{
-    LogDir, append, bases, damage, read_all, records, small_segments, snapshot, value_at, values,
-    verify,
+    LogDir, append, bases, damage, read_all, records, small_segments, snapshot,
+    snapshot_without_bounds, value_at, values, verify,
 };
 
 fn at_time(timestamp_us: u64) -> NewRecord<'static> {
@@ -239,7 +239,7 @@ fn sizes_and_segments_add_up() {
     assert!(segments.windows(2).all(|pair| pair[0].next_offset == pair[1].base_offset));
     let sum: u64 = segments.iter().map(|s| s.store_bytes + s.index_bytes).sum();
     log.close().expect("a clean close");
-    let on_disk: usize = snapshot(&dir.path()).values().map(Vec::len).sum();
+    let on_disk: usize = snapshot_without_bounds(&dir.path()).values().map(Vec::len).sum();
     assert_eq!(sum, on_disk as u64);
     assert!([sum, segments.iter().map(|s| s.store_bytes).sum()].contains(&log.size_bytes()));
 }

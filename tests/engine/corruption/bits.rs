@@ -11,8 +11,8 @@ use proglog::testing::private_methods::*;
 
 use super::overwrite;
 use crate::support::{
-    Frame, LogDir, append, bases, intact_records, killed_copy_of, read_all, small_segments,
-    snapshot, verify, walk,
+    BOUNDS_FILE, Frame, LogDir, append, bases, intact_records, killed_copy_of, read_all,
+    small_segments, snapshot, verify, walk,
 };
 
 /// A frame with its place in the log.
@@ -152,10 +152,10 @@ fn opening_never_mends_rot_in_a_clean_log() {
     });
 }
 
-/// Before a first append, the log adds zeros after the content of its files.
+/// Before a first append, the log adds zeros after the content of its segments.
 fn assert_only_zeros_added(before: &BTreeMap<PathBuf, Vec<u8>>, now: &BTreeMap<PathBuf, Vec<u8>>) {
     assert!(before.keys().eq(now.keys()));
-    for (path, bytes) in now {
+    for (path, bytes) in now.iter().filter(|(path, _)| !path.ends_with(BOUNDS_FILE)) {
         let (kept, added) = bytes.split_at(before[path].len());
         assert!(kept == before[path] && added.iter().all(|byte| *byte == 0), "{}", path.display());
     }

@@ -138,7 +138,10 @@ fn append_while_removing_waits_for(call: Call) {
     let gate = disk.hold_others(call);
     std::thread::scope(|scope| {
         let removing = scope.spawn(|| log.truncate_before(Offset(10)));
-        assert!(gate.wait_for(1), "the removal comes to no {call:?}");
+        // The removal closes the log's bounds before it closes a segment.
+        let n_earlier = u64::from(call == Call::Close);
+        (0..n_earlier).for_each(|_| gate.let_one_through());
+        assert!(gate.wait_for(n_earlier + 1), "the removal comes to no {call:?}");
         // The appends also start segments, so the list of segments grows meanwhile. This thread may
         // pass the gate.
         let (done, is_done) = mpsc::channel();

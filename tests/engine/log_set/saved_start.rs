@@ -10,9 +10,8 @@ use proglog::testing::service::{Batch, LocalLogSet, LocalLogSetConfig, NewRecord
 
 use crate::disk::{Call, Disk};
 use crate::power_cuts::for_each_outcome;
-use crate::support::{LogDir, append, seed, small_segments};
+use crate::support::{BOUNDS_FILE, LogDir, append, seed, small_segments};
 
-const BOUNDS_FILE: &str = "18446744073709551615.index.new";
 const ENOSPC: i32 = 28;
 
 /// A server whose default log has the segments 0, 2 and 4.

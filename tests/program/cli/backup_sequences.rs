@@ -182,7 +182,7 @@ fn a_backup_hands_on_only_the_deletions_that_it_has_pruned_and_not_copied_again(
 fn a_damaged_log_is_not_pruned() {
     let place = backed_up();
     // Without its bounds, only the index that is left shows that the log hasn't been truncated.
-    remove_matching(&folder(&place, "log", "t"), "0. 2.store");
+    remove_matching(&folder(&place, "log", "t"), &format!("0. 2.store {BOUNDS_FILE}"));
     assert_eq!(place.run("backup copy --prune").exit, Some(3));
     place.run("backup copy --prune --accept-loss").success();
     assert_eq!(offsets_in(&path(&place, "copy"))["t"], [0, 1, 2, 3, 4, 5], "PRUNED");
@@ -389,14 +389,14 @@ fn a_standby_goes_on_although_its_only_log_lacks_its_start() {
 }
 
 #[test]
-fn an_older_backup_gets_bounds_without_new_records_and_a_restore_gets_none() {
+fn an_older_backup_gets_bounds_without_new_records_and_so_does_a_restore() {
     let place = backed_up();
     let bounds = |dir: &str| LOGS.map(|log| folder(&place, dir, log).join(BOUNDS_FILE));
     bounds("copy").iter().for_each(|file| remove(file));
     assert_eq!(place.run("backup copy").stderr, "");
     assert!(bounds("copy").iter().all(|file| file.exists()));
     place.run_bare("-d restored restore copy").success();
-    assert!(!bounds("restored").iter().any(|file| file.exists()));
+    assert!(bounds("restored").iter().all(|file| file.exists()));
 }
 
 #[test]

@@ -146,7 +146,6 @@ fn dump_index_reports_each_missing_segment() {
         let place = Place::new();
         place.run("topics create t --partitions 2 --segment-bytes 1KiB").success();
         let lines = format!("{}\n", "x".repeat(900)).repeat(3);
-        // Only a server leaves the file that shows the loss of a first or a last segment.
         let server = place.serve();
         let append = format!("append -t t -p 1 --batch-records 1 --server {}", server.grpc);
         place.run_with(&append, lines.as_bytes()).success();

@@ -406,8 +406,8 @@ fn the_next_pipe_waits_for_one_whose_input_never_ends() {
 }
 
 #[test]
-fn only_a_rotated_log_notices_a_lost_first_or_last_segment() {
-    for (flag, exit) in [("", 0), (" --rotate", 3)] {
+fn a_plain_or_a_rotated_log_notices_a_lost_first_or_last_segment() {
+    for flag in ["", " --rotate"] {
         for is_first in [true, false] {
             let place = Place::new();
             place.run_with(&format!("append {SMALL}{flag}"), requests(0..500).as_bytes()).success();
@@ -418,7 +418,7 @@ fn only_a_rotated_log_notices_a_lost_first_or_last_segment() {
             for extension in ["store", "index"] {
                 fs::remove_file(place.log().join(format!("{base}.{extension}"))).expect("removed");
             }
-            assert_eq!(place.run("verify").exit, Some(exit), "without {base}{flag}");
+            assert_eq!(place.run("verify").exit, Some(3), "without {base}{flag}");
         }
     }
 }

@@ -90,7 +90,7 @@ fn a_log_that_has_lost_all_segments_continues_at_its_end_after_a_repair() {
     stop(server);
     for log in LOGS {
         assert_eq!(place.run(&format!("verify --log {log}")).exit, Some(3), "{log}");
-        assert_eq!(append(&place, &format!("--log {log}"), 1).exit, Some(3), "{log}");
+        assert_eq!(append(&place, &format!("--rotate --log {log}"), 1).exit, Some(3), "{log}");
         place.run(&format!("repair --yes --accept-loss --log {log}")).success();
         assert_eq!(append(&place, &format!("--log {log}"), 1).success(), "6\n");
     }
@@ -193,7 +193,8 @@ fn a_clean_up_of_old_files_leaves_the_saved_start() {
     assert_missing(&place, "orders", 0);
 }
 
-/// A directory whose logs have lost the offsets 6 and 7 after a crash. The cursor `ahead` had read them.
+/// A directory whose logs have lost the offsets 6 and 7 after a crash, and their bounds, too. The cursor `ahead` had
+/// read them.
 fn with_cursors_beyond_the_end() -> Place {
     let place = served();
     let server = place.serve_with("--segment-bytes 1KiB");
@@ -206,6 +207,7 @@ fn with_cursors_beyond_the_end() -> Place {
     server.stop(Signal::KILL);
     for log in LOGS {
         lose(&place, log, 6);
+        fs::remove_file(dir_of(&place.log(), log).join(BOUNDS_FILE)).expect("removed");
     }
     place
 }
@@ -310,7 +312,7 @@ fn a_backup_that_ends_inside_a_lost_segment_keeps_its_part_of_it() {
 }
 
 #[test]
-fn a_log_that_only_commands_write_has_only_stores_and_indexes() {
+fn a_single_segment_that_only_commands_write_has_only_a_store_and_an_index() {
     let place = Place::new();
     append(&place, "--log @default", 1).success();
     append(&place, "--log @default", 1).success();

@@ -4,6 +4,7 @@
 //! - `arenas`: the memory that the allocator keeps on a machine with many cores
 //! - `cut_catalog`: a catalog that has lost its last bytes
 //! - `hanging_disk`: a standalone server whose reads never return
+//! - `inventory`: the table of losses, directories and commands
 //! - `links`: directories that share their files after `cp -al`
 //! - `logging`: a standard error that nobody reads
 //! - `logins`: a file that a reload has rejected, and keys from a URL without an ACL
@@ -24,6 +25,7 @@ mod advice;
 mod arenas;
 mod cut_catalog;
 mod hanging_disk;
+mod inventory;
 mod links;
 mod logging;
 mod logins;

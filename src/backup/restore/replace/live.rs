@@ -59,15 +59,19 @@ impl<'a> LiveLog<'a> {
     }
 
     fn new(server: &'a dyn Server, found: LogSummary) -> Result<LiveLog<'a>, RestoreError> {
-        if let Some(problem) = found.problem.as_ref().or(found.packs_error.as_ref()) {
+        let entry = LogEntry::new(found.name.clone(), found.id, found.settings)
+            .with_definition(found.definition.clone());
+        let first_lost = if found.lowest > Offset(0) { server.first_lost(&entry)? } else { None };
+
+        // A lost start is what a replacement mends.
+        let mended = first_lost.map(LogSummary::lost_start_problem);
+        let problem = found.problem.as_ref().filter(|_| found.problem != mended);
+        if let Some(problem) = problem.or(found.packs_error.as_ref()) {
             return Err(RestoreError::LiveProblem {
                 log: found.name.clone(),
                 problem: problem.to_string(),
             });
         }
-        let entry = LogEntry::new(found.name.clone(), found.id, found.settings)
-            .with_definition(found.definition.clone());
-        let first_lost = if found.lowest > Offset(0) { server.first_lost(&entry)? } else { None };
         let outcomes = SourceOutcomes::unused();
         Ok(LiveLog {
             server,

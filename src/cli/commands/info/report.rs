@@ -117,7 +117,7 @@ impl Info {
         let first_readable = log.first_readable();
         let lowest = log.log_start()?.max(start);
         let ends = log.ends()?;
-        let recovery = log.recovery();
+        let recovery = log.checked_recovery()?;
         let packs = log.pack_status_from(start);
 
         // A node's files may all be valid although some are missing, such as its newest segment.

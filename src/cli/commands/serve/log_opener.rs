@@ -12,7 +12,7 @@ use crate::cli::reporting::{copy_time, node_advice};
 use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
 use crate::error::StableCode;
-use crate::log::{Log, LogConfig, LogError};
+use crate::log::{Log, LogConfig, LogError, Purpose};
 use crate::service::vitals::ScrubState;
 use crate::service::{
     DiskWatch, LocalLogSet, LocalLogSetConfig, LogRegistry, Logs, Packing, Retention, ServedBucket,
@@ -139,7 +139,7 @@ impl LocalOpener {
 
     /// Opens the log, even if it is damaged: the intact records are served.
     fn open(self) -> anyhow::Result<LocalLogSet> {
-        let log = Log::open(&self.dir, self.config)?;
+        let log = Log::open_for(Purpose::Serve, &self.dir, self.config)?;
         if let Some(refusal) = log.refusal() {
             // This is an error, so that it is printed even with --quiet.
             tracing::error!(

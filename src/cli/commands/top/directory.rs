@@ -13,7 +13,7 @@ use crate::cli::reporting::output::{counted, quoted};
 use crate::cli::system::log_dir;
 use crate::cli::target::Directory;
 use crate::log::{
-    CatalogReader, LogEntry, LogError, LogId, LogName, LogReader, Offset, SegmentInfo,
+    CatalogReader, LogEntry, LogError, LogId, LogName, LogReader, Offset, Recovery, SegmentInfo,
 };
 use crate::service::DiskUse;
 
@@ -119,13 +119,18 @@ impl DirectoryLogs {
             append_offset: reader.append_offset().0,
             segments: segments.len() as u64,
             bytes: reader.size_bytes(),
-            problem: reader.recovery().damage.first().map(ToString::to_string),
+            problem: recovery_of(&reader).damage.first().map(ToString::to_string),
         }
     }
 }
 
+/// A log is still shown if its bounds can't be read.
+fn recovery_of(log: &LogReader) -> Recovery {
+    log.checked_recovery().unwrap_or_else(|_| log.recovery())
+}
+
 fn health(log: &LogReader, dir: &Path) -> Health {
-    let recovery = log.recovery();
+    let recovery = recovery_of(log);
     let word = state(&recovery, log.has_writer());
     let n_damaged = recovery.damage.len() as u64 + recovery.damage_untold;
     let detail = match word {

@@ -7,7 +7,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::node_advice;
 use crate::cli::system::log_dir;
 use crate::cli::system::restore_advice::RestoreAdvice;
-use crate::log::{FindingKind, Report, Verdict};
+use crate::log::{Finding, FindingKind, Report, Verdict, advice_on_deleted_segments};
 
 /// The notes for all logs of a check.
 #[derive(Default)]
@@ -113,6 +113,10 @@ impl Advice {
                 "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` accepts that. \
                  Until then, backups keep those records"
             )));
+        }
+        let lacks_oldest = |it: &Finding| it.kind == MissingRecords && it.offset <= oldest;
+        if report.findings.iter().any(lacks_oldest) {
+            self.note(advice_on_deleted_segments(!of_log.log.is_default()));
         }
         if has(report, RevivedKeys) {
             self.note(format!(

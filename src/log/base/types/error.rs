@@ -215,8 +215,8 @@ pub enum LogError {
         /// The first damaged place.
         first: Box<Corruption>,
     },
-    /// The store that takes a server's appends was deleted or replaced. The open file may be the only copy of its
-    /// records, and stays readable until the log is closed.
+    /// The store that takes a standalone log's appends was deleted or replaced. The open file may be the only copy of
+    /// its records, and stays readable until the log is closed.
     #[error(
         "{} was deleted or replaced while the log was open, so appends are rejected",
         path.display()

@@ -1,7 +1,7 @@
 //! The [`Bounds`] of a log in a backup, which show that its first or its last segment is missing.
 //!
-//! The backup writes that file itself. Other writers remove it while they have the log open, and so a run that is
-//! killed would erase the proof of a loss. Here the file stays, and a pass without new records doesn't touch it.
+//! The backup decides itself when to save them. Other writers give up the saved end while they have the log open, and
+//! so a run that is killed would erase the proof of a loss. And a pass without new records doesn't touch the file.
 //!
 //! Invariants, also after a power cut
 //! - The saved end is raised only once its records are durable, and lowered only by accepting a loss.
@@ -10,13 +10,13 @@
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
-use crate::log::single::bounds::Bounds;
+use crate::log::single::bounds::{Bounds, create_empty_segment};
 
 /// What the files of a copy say about its offsets.
 #[derive(Debug)]
 pub(super) struct CopyBounds {
     pub(super) saved: Option<Bounds>,
-    /// Whether finishing the copy saves its bounds.
+    /// Whether finishing the copy saves its bounds even if it has a single segment.
     pub(super) is_kept: bool,
     /// The base offset of the oldest segment, if a later one is missing. The open log begins after the missing one.
     pub(super) before_hole: Option<Offset>,
@@ -37,9 +37,7 @@ impl CopyBounds {
         let Some(Bounds { first, .. }) = Bounds::load(dir)?.filter(Bounds::has_end) else {
             return Ok(false);
         };
-        for path in [dir.store_path(first), dir.index_path(first)] {
-            dir.replace_file(&path, |_| Ok(()))?;
-        }
+        create_empty_segment(dir, first)?;
         Ok(true)
     }
 }

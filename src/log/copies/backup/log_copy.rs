@@ -16,6 +16,7 @@ use crate::log::copies::receiver::Receiver;
 use crate::log::log::Log;
 use crate::log::single::bounds::{Bounds, lost_start_damage};
 use crate::log::single::packing::merge::GapPolicy;
+use crate::log::single::opening::inventory;
 use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::single::reading::frames::{FrameForm, Frames, tag_before};
 use crate::log::single::transactions::{Numbers, Outcomes};
@@ -309,10 +310,9 @@ impl LogCopy {
     /// The offsets before the copy's start that it should have. If it [has a hole](LogCopy::has_hole), it still has
     /// some of them.
     pub(crate) fn lost_start(&self) -> Option<Range<Offset>> {
-        let lost = self.first_expected()..self.offsets().start;
-        // Nobody misses the records that a client has deleted.
-        let is_missed = self.has_hole() || lost.end > self.deleted_to();
-        (!lost.is_empty() && is_missed).then_some(lost)
+        // A hole keeps the copy from being opened whole, even if it lies among deleted records.
+        let deleted_to = if self.has_hole() { Offset(0) } else { self.deleted_to() };
+        inventory::lost_start(self.first_expected()..self.offsets().start, deleted_to)
     }
 
     /// The offsets after the copy's end that it once had.
@@ -336,12 +336,12 @@ impl LogCopy {
         if first >= self.first_expected() {
             return Ok(());
         }
-        self.save_durably(Bounds { first, end: self.saved_end() })
+        self.save_durably(Bounds::new(first, self.saved_end()))
     }
 
     /// Durably forgets the lost start of a copy without a hole.
     pub(crate) fn accept_lost_start(&mut self) -> Result<(), LogError> {
-        self.save_durably(Bounds { first: self.offsets().start, end: self.saved_end() })
+        self.save_durably(Bounds::new(self.offsets().start, self.saved_end()))
     }
 
     /// Durably forgets a lost end.
@@ -391,23 +391,21 @@ impl LogCopy {
     /// Saves the bounds of a copy that is durable up to `end`. That needs no sync, since the old ones claim no more.
     pub(super) fn save_bounds(&self, end: Offset) {
         if let Some(bounds) = self.bounds_to_save(end)
-            && let Err(error) = bounds.overwrite(self.log().dir())
+            && let Err(error) = bounds.save(self.log().dir())
         {
             tracing::warn!(%error, "a loss of this copy's first or last segment would go unnoticed");
         }
     }
 
     fn bounds_to_save(&self, end: Offset) -> Option<Bounds> {
-        let bounds = Bounds { first: self.first_expected(), end: end.max(self.saved_end()) };
-        let is_due = self.bounds.is_kept && bounds.has_end() && self.bounds.saved != Some(bounds);
+        let bounds = Bounds::new(self.first_expected(), end.max(self.saved_end()));
+        let is_kept = self.bounds.is_kept || self.log().view().segments().iter().nth(1).is_some();
+        let is_due = is_kept && bounds.has_end() && self.bounds.saved != Some(bounds);
         is_due.then_some(bounds)
     }
 
     fn save_durably(&mut self, bounds: Bounds) -> Result<(), LogError> {
-        let dir = self.log().dir();
-        let synced = bounds.overwrite(dir)?.sync_all();
-        synced.map_err(|error| LogError::io("sync", &dir.bounds_path(), error))?;
-        dir.sync()?;
+        bounds.save_durably(self.log().dir())?;
         self.bounds.saved = Some(bounds);
         Ok(())
     }

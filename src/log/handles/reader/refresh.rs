@@ -11,8 +11,8 @@ use crate::log::base::system::fs::{Access, StorageFile, read_full};
 use crate::log::base::types::{LogError, Offset, Recovery};
 use crate::log::index::Index;
 use crate::log::segment::{Lookup, Segment};
-use crate::log::single::bounds::Bounds;
 use crate::log::single::opening::examine::{self, OtherWriter, live_extent};
+use crate::log::single::opening::inventory::{ExpectedEnd, Purpose};
 use crate::log::single::opening::recover;
 use crate::log::single::opening::segment_state::{CleanSegment, SegmentReport};
 use crate::log::single::reading::missing_files::MissingFiles;
@@ -188,8 +188,8 @@ impl LogReader {
         has_writer: bool,
         clean: &mut Vec<CleanSegment>,
     ) -> Result<Recovery, LogError> {
-        // The bounds are read first, since a writer that comes and goes meanwhile saves a later end.
-        let bounds = if has_writer { None } else { Bounds::load(&self.dir)? };
+        let expected =
+            (!has_writer).then(|| ExpectedEnd::load(&self.dir, Purpose::Read)).transpose()?;
         let mut examined = self.examine_all(has_writer, clean)?;
         for _ in 1..REFRESH_ATTEMPTS {
             if !examined.is_empty() || self.dir.list()?.segments.is_empty() {
@@ -201,11 +201,8 @@ impl LogReader {
         *clean = examined.iter().filter_map(CleanSegment::of).collect();
 
         let mut plan = recover::make_plan(&self.dir, examined);
-        if bounds.is_some() && self.must_be_whole()? {
-            plan.check_bounds(&self.dir, bounds);
-        }
-        if !has_writer && plan.is_compacted() && self.must_be_whole()? {
-            plan.check_end(&self.dir);
+        if let Some(expected) = expected {
+            expected.check(&self.dir, &mut plan)?;
         }
 
         let recovery = plan.recovery.clone();
@@ -224,13 +221,6 @@ impl LogReader {
         self.view.set_append_offset(next);
         self.view.start_after_evicted()?;
         Ok(recovery)
-    }
-
-    /// Whether the log has to reach its saved end and its packs' `compacted_to`. A node's checkpoint says where its
-    /// logs end, and a copy may not have got there yet.
-    fn must_be_whole(&self) -> Result<bool, LogError> {
-        let root = self.dir.root();
-        Ok(!RaftDir::of(&root).is_member()? && !root.is_in_incomplete_copy())
     }
 
     /// Examines all segments. Those in `clean` that haven't changed are not read: a reader comes

@@ -13,7 +13,6 @@ use std::sync::Arc;
 
 use tracing::warn;
 
-use super::examine::blank_report;
 use super::segment_state::{Files, SegmentReport, State};
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::{self, Access, StorageFile};
@@ -26,7 +25,6 @@ use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{ENTRY_BYTES, Entry, EntryWriter};
 use crate::log::segment::pack::{Pack, rewrite};
 use crate::log::segment::{Lookup, corruption};
-use crate::log::single::bounds::Bounds;
 use crate::log::single::reading::view::View;
 
 /// Recovery's decisions for all segments of a log.
@@ -43,6 +41,8 @@ pub(in crate::log) struct RecoveryPlan {
     pub(in crate::log) recovery: Recovery,
     /// Where the log has to end, if its newest records are missing.
     pub(in crate::log) lost_end: Option<Offset>,
+    /// Whether nobody knows where the lost records have ended, because the log wasn't closed.
+    pub(in crate::log) is_end_unknown: bool,
 }
 
 impl RecoveryPlan {
@@ -53,38 +53,21 @@ impl RecoveryPlan {
         (end < next_base).then_some(end..next_base)
     }
 
-    pub(in crate::log) fn is_compacted(&self) -> bool {
-        self.kept.iter().any(|segment| segment.compacted_to() > Offset(0))
+    /// The end of the kept segments, if there are any.
+    pub(in crate::log) fn stored_end(&self) -> Option<Offset> {
+        self.kept.iter().map(SegmentReport::next).max()
     }
 
-    /// Reports damage if the log ends below a pack's `compacted_to`: records were removed for successors that are
-    /// missing. Only for a plan of all segments, which nobody is writing.
-    pub(in crate::log) fn check_end(&mut self, dir: &LogDir) {
-        let reached = self.kept.iter().map(SegmentReport::compacted_to).max().unwrap_or_default();
-        self.check_reaches(dir, reached);
+    pub(super) fn keep(&mut self, report: SegmentReport) {
+        self.first_visible.push(report.base());
+        self.kept.push(report);
     }
 
-    /// Reports damage if the log ends earlier than it did when it was closed. Only for a plan of all segments.
-    pub(in crate::log) fn check_bounds(&mut self, dir: &LogDir, bounds: Option<Bounds>) {
-        let Some(bounds) = bounds.filter(Bounds::has_end) else { return };
-        if self.kept.is_empty() {
-            // A segment without files stands for the lost ones.
-            let base = bounds.start_without_segments();
-            let files = SegmentFiles { base, has_store: false, has_index: false, next_base: None };
-            self.kept.push(blank_report(files));
-            self.first_visible.push(base);
-        }
-        self.check_reaches(dir, bounds.end);
-    }
-
-    fn check_reaches(&mut self, dir: &LogDir, reached: Offset) {
-        let Some(last) = self.kept.last() else { return };
-        let ends = self.kept.iter().map(SegmentReport::next).chain(self.lost_end);
-        let end = ends.max().unwrap_or_default();
-        if end < reached {
-            self.recovery.damage.push(missing(dir, last, end..reached));
-            self.lost_end = Some(reached);
-        }
+    /// Reports the offsets from the end of the kept segments up to `expected` as missing.
+    pub(super) fn lose_end(&mut self, dir: &LogDir, expected: Offset) {
+        let Some((last, end)) = self.kept.last().zip(self.stored_end()) else { return };
+        self.recovery.damage.push(missing(dir, last, end..expected));
+        self.lost_end = Some(expected);
     }
 
     /// The segments as readers see them, without those whose offsets are all in another one. `intact` returns the

@@ -82,13 +82,6 @@ impl Survey {
     }
 }
 
-impl RecoveryPlan {
-    fn keep(&mut self, report: SegmentReport) {
-        self.first_visible.push(report.base());
-        self.kept.push(report);
-    }
-}
-
 /// `None` if the store is missing, or if the disk can't deliver it. A frame that seems to be from a newer version
 /// counts like that, too: that version would have said so in the node's checkpoint.
 pub(in crate::log) fn examine_if_readable(

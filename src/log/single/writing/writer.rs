@@ -13,8 +13,8 @@ mod active_segment;
 mod batch_check;
 mod early_sync;
 mod full_disk;
+mod open_bounds;
 mod reset;
-mod saved_start;
 mod seal;
 mod space_needed;
 mod sync_progress;
@@ -45,6 +45,7 @@ use crate::log::segment::{Segment, SegmentExtent};
 use crate::log::single::reading::view::View;
 use crate::log::store::{Store, StoreFile};
 use early_sync::EarlySync;
+use open_bounds::OpenBounds;
 use space_needed::SpaceNeeded;
 
 pub(in crate::log) use active_segment::{reopen_active, start_segment};
@@ -95,8 +96,8 @@ pub(in crate::log) struct Writer {
     failure: Option<LogError>,
     /// The operation that needs free space, if a full disk is the only cause of `failure`.
     space_needed: Option<SpaceNeeded>,
-    /// Whether the file with the log's bounds follows the first stored offset.
-    saves_start: bool,
+    /// `None` for a damaged log, for a node's, and for a backup's, which keeps its bounds itself.
+    bounds: Option<OpenBounds>,
     closed: bool,
     role: Role,
 }
@@ -162,7 +163,7 @@ impl Writer {
             was_truncated: false,
             failure: None,
             space_needed: None,
-            saves_start: false,
+            bounds: None,
             closed: false,
             role,
         })

@@ -257,8 +257,8 @@ impl Slot {
 
     /// Records the segments that the open log has lost. Nobody may ever try to read them.
     pub(in crate::service) fn note_lost_segments(&self, log: &Log) {
-        for damage in log.lost_segments() {
-            self.owner.note_damage(&LogError::Corrupt(damage));
+        for damage in log.inventory().losses() {
+            self.owner.note_damage(&LogError::Corrupt(damage.clone()));
         }
     }
 

@@ -270,6 +270,8 @@ impl Backend for Direct {
             match self.storage.for_client(move || slot.changing(Log::sync)).await {
                 // A damaged log has been read-only since it was opened, so this server has nothing to sync.
                 Ok(_) | Err(ServiceError { code: StableCode::Damaged, .. }) => Ok(()),
+                // A backup has to save the records of a deleted file, which has been synced all the same.
+                Err(error) if matches!(error.cause(), Some(LogError::StoreLost { .. })) => Ok(()),
                 Err(error) => Err(error),
             }
         })

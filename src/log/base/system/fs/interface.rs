@@ -205,6 +205,12 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     fn id(&self) -> io::Result<Option<FileId>> {
         Ok(None)
     }
+    /// Whether `path` is known to lead to this file, or the file system provides no identities. A log asks after each
+    /// sync, so this has to be cheap.
+    fn is_at(&self, path: &Path) -> bool {
+        let _ = path;
+        true
+    }
     /// Whether the file has more than one name, as after `cp -al`. The log then continues in a file of its own.
     ///
     /// # Errors

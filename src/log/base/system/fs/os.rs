@@ -78,7 +78,8 @@ impl FileSystem for OsFileSystem {
         if access != Access::Read {
             write_behind::prepare();
         }
-        Ok(Arc::new(OsFile { file: Arc::new(file.into()), keeps_unused_blocks: OnceLock::new() }))
+        let file = Arc::new(file.into());
+        Ok(Arc::new(OsFile { file, id: OnceLock::new(), keeps_unused_blocks: OnceLock::new() }))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
@@ -157,6 +158,7 @@ fn id_of(metadata: &Metadata) -> FileId {
 #[derive(Debug)]
 struct OsFile {
     file: Arc<File>,
+    id: OnceLock<Option<FileId>>,
     keeps_unused_blocks: OnceLock<bool>,
 }
 
@@ -167,6 +169,11 @@ impl StorageFile for OsFile {
 
     fn id(&self) -> io::Result<Option<FileId>> {
         Ok(Some(id_of(&self.file.metadata()?)))
+    }
+
+    fn is_at(&self, path: &Path) -> bool {
+        let own = *self.id.get_or_init(|| self.id().ok().flatten());
+        platform::file_id(path).is_ok_and(|named| Some(named) == own)
     }
 
     fn is_hard_linked(&self) -> io::Result<bool> {

@@ -15,7 +15,7 @@ impl Writer {
     }
 
     fn replace_all(&mut self, offset: Offset) -> Result<(), LogError> {
-        self.withdraw_start()?;
+        debug_assert!(self.bounds.is_none(), "the bounds would claim the removed segments");
         let mut segments = (*self.view.segments()).clone();
         while let Some(newest) = segments.pop() {
             self.view.set_segments(segments.clone());

@@ -1,6 +1,5 @@
 //! Sealing the active segment, when the next one is started or the log is closed.
 
-use std::mem;
 use std::sync::Arc;
 
 use super::active_segment::start_segment;
@@ -29,23 +28,31 @@ impl Writer {
         self.append_to(segment)
     }
 
-    /// In a standalone server, rejects all further appends if the active store was deleted or replaced. A node has its
-    /// own way to report that. There must be no staged batches.
+    /// In a standalone log, rejects all further appends if the active store was deleted or replaced. A node has its own
+    /// way to report that.
     pub(in crate::log) fn check_store(&mut self) -> Result<(), LogError> {
-        let is_standalone =
-            self.view.knows_stores() && self.config.commit == CommitPolicy::OnAppend;
-        if !is_standalone
+        if self.config.commit != CommitPolicy::OnAppend
             || self.rejection().is_some()
             || self.view.lost_active(Segment::is_removed_or_replaced).is_none()
         {
             return Ok(());
         }
-        // A backup copies only durable records.
+        // A backup copies only durable records. Those that aren't visible yet are rejected.
+        let end = self.view.append_offset();
         if self.store.sync().is_ok() {
-            self.set_synced(self.next);
+            self.set_synced(end);
         }
-        let offsets = self.active.base..self.next;
+        let offsets = self.active.base..end;
         Err(self.latch(LogError::StoreLost { path: self.active.store_path(), offsets }))
+    }
+
+    /// Like [`Writer::check_store`], between a sync and its acknowledgement. It takes one system call unless the store
+    /// is lost.
+    pub(super) fn check_synced_store(&mut self) -> Result<(), LogError> {
+        if self.config.commit != CommitPolicy::OnAppend || self.store.has_its_name() {
+            return Ok(());
+        }
+        self.check_store()
     }
 
     /// Starts a segment after a pack that has taken the place of the empty active one.
@@ -94,7 +101,7 @@ impl Writer {
         self.switch_to(segment, files).seal();
         self.early_sync = EarlySync::after(0, self.config.segment_bytes);
         self.was_truncated = false;
-        self.renew_start();
+        self.renew_bounds();
         Ok(())
     }
 
@@ -134,18 +141,26 @@ impl Writer {
     /// failure the files stay as they are, for the next open to examine, and the first call returns
     /// that failure. Damage that was found at opening isn't an error here.
     pub(in crate::log) fn close(&mut self) -> Result<(), LogError> {
-        if mem::replace(&mut self.closed, true) {
+        if self.closed {
             return Ok(());
         }
+        // The failure is latched. Appends without a sync learn only here that their store is lost.
+        let _ = self.check_store();
+        self.closed = true;
+
         match &self.failure {
             Some(LogError::Damaged { .. }) => return Ok(()),
-            Some(_) => return self.rejection().map_or(Ok(()), Err),
-            None => {}
+            Some(LogError::StoreLost { .. }) => self.save_lost_end(),
+            Some(_) => {}
+            None => {
+                // If nothing was appended, there is nothing to truncate or sync.
+                if !self.index_len.is_multiple_of(ENTRY_BYTES) {
+                    self.seal().map_err(|failure| self.latch(failure))?;
+                }
+                self.save_end();
+                return Ok(());
+            }
         }
-        // Nothing was appended, so there is nothing to truncate or sync.
-        if self.index_len.is_multiple_of(ENTRY_BYTES) {
-            return Ok(());
-        }
-        self.seal().map_err(|failure| self.latch(failure))
+        self.rejection().map_or(Ok(()), Err)
     }
 }

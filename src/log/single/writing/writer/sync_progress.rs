@@ -19,6 +19,7 @@ impl Writer {
     /// Notes that a sync has succeeded. If the tail was truncated meanwhile, it is ignored: other records may have
     /// those offsets.
     pub(in crate::log) fn note_synced(&mut self, task: &SyncTask) -> Result<(), LogError> {
+        self.check_synced_store()?;
         if task.n_truncations == self.n_truncations {
             self.write_held_entries(task.up_to)?;
             self.set_synced(self.synced.max(task.up_to));

@@ -33,6 +33,7 @@ impl Writer {
 
     /// Removes the records from `offset` on, which no reader sees. After a full disk this can be repeated.
     pub(super) fn remove_tail(&mut self, offset: Offset) -> Result<(), LogError> {
+        debug_assert!(self.bounds.is_none(), "the bounds would claim the removed segments");
         self.n_truncations += 1;
         let cut = self.truncate_segments(offset);
         let splits_batch = cut

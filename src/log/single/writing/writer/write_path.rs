@@ -27,6 +27,7 @@ impl Writer {
         self.write_entries(start)?;
         self.finish_write(times);
         self.start_early_sync();
+        self.renew_bounds_if_due();
         Ok(())
     }
 
@@ -87,6 +88,7 @@ impl Writer {
         if syncs {
             let _syncing = info_span!(target: SPANS, "fsync").entered();
             self.store.sync()?;
+            self.check_synced_store()?;
             self.set_synced(self.next);
         }
         Ok((write, syncs.then(|| stopwatch.lap())))
