@@ -11,7 +11,8 @@ pub(crate) struct BucketStatus {
     /// The time of the state that a restore would give, in RFC 3339; `null` until this leader has committed a cycle
     /// after the first upload of all logs.
     pub(crate) cut_time: Option<String>,
-    /// How old that state is, if anything is known to have changed since. Otherwise 0.
+    /// How old that state is, if anything is known to have changed since. Otherwise 0. It is 4294967295 while it is
+    /// unknown.
     pub(crate) age_seconds: u64,
     /// About the size on the disk of the records that the bucket lacked at the last cycle.
     pub(crate) waiting_bytes: u64,
@@ -27,4 +28,13 @@ pub(crate) struct BucketStatus {
     pub(crate) omits_stored_access: bool,
     /// What is wrong, for people.
     pub(crate) problems: Vec<String>,
+}
+
+impl BucketStatus {
+    /// It is so high that no script takes it for the age of a young backup.
+    pub(crate) const UNKNOWN_AGE: u64 = u32::MAX as u64;
+
+    pub(crate) fn known_age_seconds(&self) -> Option<u64> {
+        (self.age_seconds != BucketStatus::UNKNOWN_AGE).then_some(self.age_seconds)
+    }
 }

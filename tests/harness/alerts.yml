@@ -294,6 +294,21 @@ tests:
             exp_annotations:
               summary: "The backup of b in its bucket is 16m 0s old"
               description: "A loss of all machines would cost the newer records. `proglog bucket status` shows what is waiting, and why."
+  - name: the unknown age of a backup in a bucket raises an alert only if it lasts
+    interval: 1m
+    input_series:
+      # Both servers become leaders, and only a reaches its bucket.
+      - {series: 'proglog_bucket_age_seconds{instance="a"}', values: 'Inf Inf 0x6'}
+      - {series: 'proglog_bucket_age_seconds{instance="b"}', values: 'Inf Inf Inf Inf Inf Inf Inf'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ProglogBucketBehind}
+      - eval_time: 5m
+        alertname: ProglogBucketBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations:
+              summary: "The backup of b in its bucket is +Inf old"
+              description: "A loss of all machines would cost the newer records. `proglog bucket status` shows what is waiting, and why."
   - name: damage is named, and a scrub is overdue unless it is recent, new or off
     interval: 1m
     input_series:

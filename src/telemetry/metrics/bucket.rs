@@ -28,7 +28,8 @@ pub(crate) struct BucketRequests {
 /// The state of the backup.
 #[derive(Debug)]
 pub(crate) struct WriterStats {
-    pub(crate) age_seconds: u64,
+    /// `None` if it is unknown.
+    pub(crate) age_seconds: Option<u64>,
     pub(crate) waiting_bytes: u64,
     pub(crate) stored_bytes: u64,
     pub(crate) is_fenced: bool,
@@ -63,12 +64,11 @@ impl Collector for BucketCollector {
         counter(&mut encoder, "proglog_bucket_failed_requests", help, n_failed as f64)?;
 
         let Some(writer) = writer else { return Ok(()) };
+        let help = "The age of the backup, if anything is known to have changed since; otherwise 0. `+Inf` while it \
+            is unknown, as in the first moments after a start or a failover";
+        let age = writer.age_seconds.map_or(f64::INFINITY, |seconds| seconds as f64);
+        gauge(&mut encoder, "proglog_bucket_age_seconds", help, age)?;
         let gauges = [
-            (
-                "proglog_bucket_age_seconds",
-                "The age of the backup, if anything is known to have changed since; otherwise 0",
-                writer.age_seconds,
-            ),
             (
                 "proglog_bucket_waiting_bytes",
                 "About the size on the disk of the records that the bucket lacked at the last cycle",

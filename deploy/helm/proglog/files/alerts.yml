@@ -213,8 +213,9 @@ groups:
   - name: proglog-backup
     rules:
       - alert: ProglogBucketBehind
-        # Raise this if --bucket-interval is above five minutes.
-        expr: proglog_bucket_age_seconds > 15 * 60
+        # Raise this if --bucket-interval is above five minutes. A new leader reports +Inf until it has read the bucket.
+        expr: proglog_bucket_age_seconds > 10 * 60
+        for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The backup of {{ $labels.instance }} in its bucket is {{ $value | humanizeDuration }} old"

@@ -29,6 +29,9 @@ pub(super) fn status(
         BucketStatus { age_seconds: 0, cut_time: Some(_), .. } => {
             "current as of the last cycle".to_owned()
         }
+        BucketStatus { age_seconds: BucketStatus::UNKNOWN_AGE, .. } => {
+            "behind for an unknown time".to_owned()
+        }
         BucketStatus { age_seconds, .. } => format!("behind for {age_seconds} s"),
     };
     let rows = [

@@ -112,7 +112,7 @@ fn stats(backend: &dyn Backend) -> BucketStats {
     if let Some(status) = served.status() {
         stats.n_problems += status.problems.len() as u64;
         stats.writer = Some(WriterStats {
-            age_seconds: status.age_seconds,
+            age_seconds: status.known_age_seconds(),
             waiting_bytes: status.waiting_bytes,
             stored_bytes: status.stored_bytes,
             is_fenced: status.fenced,

@@ -90,8 +90,9 @@ pub(crate) struct ServedBucket {
 pub(super) struct Progress {
     /// The status without its age.
     pub(super) status: BucketStatus,
-    /// The last time at which the bucket was known to have everything, in Unix microseconds.
-    pub(super) current_at_us: u64,
+    /// The last time at which the bucket was known to have everything, in Unix microseconds. A new writer knows none
+    /// until it has read its manifest.
+    pub(super) current_at_us: Option<u64>,
     /// Whether anything is known to have changed since then.
     pub(super) has_changes: bool,
 }
@@ -135,8 +136,12 @@ impl ServedBucket {
     pub(super) fn status(&self) -> Option<BucketStatus> {
         let progress = self.progress.lock();
         let Progress { status, current_at_us, has_changes } = progress.as_ref()?;
-        let age_us = if *has_changes { now_us().saturating_sub(*current_at_us) } else { 0 };
-        Some(BucketStatus { age_seconds: age_us / 1_000_000, ..status.clone() })
+        let age_seconds = match current_at_us {
+            None => BucketStatus::UNKNOWN_AGE,
+            Some(time_us) if *has_changes => now_us().saturating_sub(*time_us) / 1_000_000,
+            Some(_) => 0,
+        };
+        Some(BucketStatus { age_seconds, ..status.clone() })
     }
 
     /// Lets the writer run cycles until it has reached a goal, or fails.

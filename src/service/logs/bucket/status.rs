@@ -5,7 +5,7 @@ use super::served::{Progress, ServedBucket};
 use crate::log::copies::bucket::{Manifest, Root};
 use crate::service::ServiceError;
 use crate::text::bucket_status::BucketStatus;
-use crate::text::time::{display_time, now_us};
+use crate::text::time::display_time;
 
 /// The most logs that the status names.
 const MAX_NAMED_LOGS: usize = 20;
@@ -24,8 +24,7 @@ impl<'a> Reporter<'a> {
         let evicts = served.settings.local_age.is_some();
         let status =
             BucketStatus { url: served.bucket.url.clone(), evicts, ..BucketStatus::default() };
-        *served.progress.lock() =
-            Some(Progress { status, current_at_us: now_us(), has_changes: true });
+        *served.progress.lock() = Some(Progress { status, current_at_us: None, has_changes: true });
         Reporter { served, cycle_problem: None, log_problems: Vec::new() }
     }
 
@@ -46,10 +45,20 @@ impl<'a> Reporter<'a> {
         });
     }
 
-    /// Notes that the bucket has all of a cut.
+    /// Notes the time of the manifest that the writer continues, which an earlier writer may have committed.
+    pub(super) fn note_base(&self, manifest: &Manifest) {
+        if manifest.catalog.is_some() && manifest.logs.values().all(|log| !log.is_behind) {
+            self.publish(|it| it.current_at_us = it.current_at_us.max(Some(manifest.cut_us)));
+        }
+    }
+
+    /// Notes that the bucket has finished a cut. The backup is only as young as its oldest log.
     pub(super) fn note_current(&self, cut: &Cut) {
+        if !cut.failed.is_empty() {
+            return;
+        }
         self.publish(|progress| {
-            progress.current_at_us = cut.time_us;
+            progress.current_at_us = Some(cut.time_us);
             progress.has_changes = false;
         });
     }
@@ -84,6 +93,8 @@ impl<'a> Reporter<'a> {
     }
 
     pub(super) fn note_failure(&mut self, error: &ServiceError) {
+        // The cycle may have failed before it could look for changes.
+        self.publish(|progress| progress.has_changes = true);
         // A failover is no problem of the bucket, and the backup's age shows one that lasts.
         if error.is_interruption() {
             self.cycle_problem = None;

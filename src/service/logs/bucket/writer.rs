@@ -228,7 +228,10 @@ impl<'a> Writer<'a> {
         let is_fenced = matches!(admission, Admission::Fenced(_));
         self.reporter.publish(|progress| progress.status.fenced = is_fenced);
         match admission {
-            Admission::Writer(base) => Ok(*base),
+            Admission::Writer(base) => {
+                self.reporter.note_base(&base.manifest);
+                Ok(*base)
+            }
             Admission::Fenced(reason) => Err(LogError::BucketRejected { reason }.into()),
         }
     }

@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use super::DIR;
 use super::producers::{name, until};
 use super::random::Random;
-use super::scene::{DEFAULT, HOUR, Scene, backing_up, large, let_an_hour_pass, numbers, stepping};
+use super::scene::{
+    DEFAULT, FAIL, HOUR, Scene, backing_up, large, let_an_hour_pass, numbers, stepping,
+};
 use crate::bucket::Scope;
 use crate::bucket::memory::Fault;
 use crate::log::{LogSettings, Offset};
@@ -163,6 +165,30 @@ async fn a_truncation_during_a_cut_is_no_failure() {
 }
 
 #[tokio::test]
+async fn a_new_writer_has_no_age_until_it_has_read_that_of_its_manifest() {
+    let scene = Scene::new(backing_up()).await;
+    scene.fill("a", 0..2).await;
+    scene.back_up().await;
+    scene.fill("a", 2..4).await;
+
+    let scene = scene.restart(backing_up());
+    let mut writer = scene.writer();
+    assert_eq!(scene.status().await.known_age_seconds(), None);
+    scene.memory.set_faults(|_, _| Some(FAIL));
+    writer.run(None).await.unwrap_err();
+    assert_eq!(scene.status().await.known_age_seconds(), None, "too YOUNG");
+
+    scene.memory.set_faults(|method, _| (method == "PUT").then_some(FAIL));
+    writer.run(None).await.unwrap_err();
+    let current_at_us = scene.served.progress.lock().as_ref().unwrap().current_at_us;
+    assert_eq!(current_at_us, Some(scene.manifest().await.cut_us));
+
+    scene.memory.set_faults(|_, _| None);
+    writer.run(None).await.unwrap();
+    assert_eq!(scene.status().await.known_age_seconds(), Some(0));
+}
+
+#[tokio::test]
 async fn a_damaged_log_stops_no_other_and_keeps_its_cursors_within_its_copy() {
     let scene = Scene::new(backing_up()).await;
     scene.fill(DEFAULT, 0..3).await;
@@ -172,6 +198,7 @@ async fn a_damaged_log_stops_no_other_and_keeps_its_cursors_within_its_copy() {
     let mut writer = scene.writer();
     writer.run(None).await.unwrap();
     assert!(scene.status().await.problems[0].contains("@default isn't backed up"));
+    assert_eq!(scene.status().await.known_age_seconds(), None, "too YOUNG");
     let restored = scene.restore().await;
     assert_eq!(restored.read("a").await, [0, 1]);
     assert_eq!(restored.cursor(DEFAULT), Some(0), "BEYOND");
