@@ -1,7 +1,7 @@
 # A warm standby on Kubernetes: a pod that keeps copying a cluster in another site into its volume.
 #
-# Fill in the image, the servers and the size of the volume. The user needs `consume` on `*`, since a topic that the ACL
-# hides from the start is never copied, and nothing reports that. Then create the secret, and apply this file:
+# Fill in the image, the servers and the size of the volume. The user needs `consume` on `*`, since the copy counts as
+# stalled while the ACL hides a topic. Then create the secret, and apply this file:
 #
 #     kubectl create secret generic proglog-standby --from-file=ca.crt=ca.pem --from-file=password=backup.password
 #     kubectl apply -f standby.yaml

@@ -39,6 +39,9 @@ pub(crate) enum BackupError {
     #[error("the server lists no log that you are allowed to read")]
     NothingPermitted,
 
+    #[error("the server's ACL hides logs from you, so the backup lacks them")]
+    HiddenLogs,
+
     #[error("--exclude leaves no log to copy")]
     AllExcluded,
 
@@ -109,6 +112,12 @@ pub(crate) enum BackupError {
          The backup keeps what it had of that log"
     )]
     Outpaced { log: LogName },
+
+    /// In each attempt of a pass, retention has removed records of the cut before they were copied.
+    #[error(
+        "the source removes records of {log} faster than they are copied, so the backup can't catch up"
+    )]
+    Outrun { log: LogName },
 
     #[error(
         "the source deletes records of {log} as fast as they are copied, so the backup lacks some that one of its \
@@ -236,9 +245,9 @@ impl BackupError {
             BackupError::Destination { error, .. } => error.stable_code(),
             #[cfg(feature = "program")]
             BackupError::Kafka(error) => error.code(),
-            BackupError::NothingPermitted | BackupError::Unlisted { .. } => {
-                StableCode::PermissionDenied
-            }
+            BackupError::NothingPermitted
+            | BackupError::HiddenLogs
+            | BackupError::Unlisted { .. } => StableCode::PermissionDenied,
             BackupError::Promoted { .. } => StableCode::Promoted,
             BackupError::AllExcluded => StableCode::Usage,
             BackupError::BackupOfKafka { .. }
@@ -251,6 +260,7 @@ impl BackupError {
             | BackupError::LostEnd { .. } => StableCode::BackupGap,
             BackupError::Overtaken { .. }
             | BackupError::Outpaced { .. }
+            | BackupError::Outrun { .. }
             | BackupError::PassedCursor { .. }
             | BackupError::MissingKeys { .. }
             | BackupError::LeftUnfinished { .. } => StableCode::IncompleteCopy,
@@ -293,6 +303,7 @@ impl BackupError {
             | BackupError::Unlisted { log }
             | BackupError::Overtaken { log }
             | BackupError::Outpaced { log }
+            | BackupError::Outrun { log }
             | BackupError::PassedCursor { log }
             | BackupError::MissingKeys { log, .. }
             | BackupError::MissingFiles { log, .. }
@@ -345,6 +356,11 @@ impl BackupError {
     /// Whether the source no longer has a requested record on its disk.
     pub(super) fn is_removed_record(&self) -> bool {
         [StableCode::OffsetOutOfRange, StableCode::Evicted].contains(&self.code())
+    }
+
+    pub(super) fn is_outrun(&self) -> bool {
+        matches!(self, BackupError::Outrun { .. })
+            || self.inner().is_some_and(BackupError::is_outrun)
     }
 
     pub(super) fn has_lost_outcomes(&self) -> bool {

@@ -4,8 +4,8 @@
 //! Invariants
 //! - The backup of a log is changed only after a check has shown that it matches the start of the source's log. A log
 //!   that fails doesn't stop the others.
-//! - If the source differs from the backup and has no log or record in common with it, it may be the wrong source, and
-//!   the pass changes nothing.
+//! - If the source differs from the backup, has no log or record in common with it, and has deleted none of its logs,
+//!   it may be the wrong source, and the pass changes nothing.
 //! - Several logs may be checked or copied at once, but each step ends for all logs before the next one begins.
 
 mod check;
@@ -35,11 +35,15 @@ use super::source::{self, Bounds, Cut, Listing, Source};
 use crate::error::ErrorClass;
 use crate::locks::Mutex;
 use crate::log::copies::backup::BackupDir;
+use crate::log::copies::backup::as_of::HiddenLogs;
 use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::time::now_us;
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
 const MAX_ATTEMPTS: usize = 20;
+
+/// The same for retention. Here each attempt may copy a whole log again.
+const MAX_OUTRUN_ATTEMPTS: usize = 5;
 
 /// Why a copy is set aside. Nothing tells the two causes apart, since each gives the log a new id.
 const REPLACED: &str = "was replaced in the source, by an undo or by a new topic of that name";
@@ -259,8 +263,8 @@ impl<'a> BackupPass<'a> {
         if outcome.failures.is_empty() { self.own(self.backup.settle()) } else { Ok(()) }
     }
 
-    /// Copies one cut. If compaction or a deletion has overtaken a log, leaves the backup at its previous cut, and
-    /// returns that log.
+    /// Copies one cut. If compaction, retention or a deletion has overtaken a log, leaves the backup at its previous
+    /// cut, and returns that log.
     fn attempt(
         &self,
         is_first: bool,
@@ -279,7 +283,7 @@ impl<'a> BackupPass<'a> {
 
         let only = self.options.only.as_ref();
         // The time comes before the cut, so that the copy gets all that the source had acknowledged by then.
-        let mut as_of = self.source.as_of(now_us());
+        let as_of = self.source.as_of(now_us());
         // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.
         let cut = &self.source.cut(only)?;
         let Listing { logs: listed, lost_catalog } = source::listing(self.source, only)?;
@@ -310,15 +314,14 @@ impl<'a> BackupPass<'a> {
         if let Some(log) = self.find_overtaken(cut, &finished)? {
             return Ok(Some(log.clone()));
         }
-        if let Some(log) = finished.iter().find(|log| log.has_passed_cursor)
-            && n_attempts < MAX_ATTEMPTS
-        {
-            return Ok(Some(log.entry.name.clone()));
+        if let Some(log) = find_worth_another_attempt(&finished, n_attempts, outcome) {
+            return Ok(Some(log.clone()));
         }
 
         self.write_cut(cut, &finished)?;
         self.mark_finished(&names, &excluded, &finished)?;
-        as_of.has_stored_access |= cut.has_stored_access;
+        let as_of = self.with_omissions(as_of, cut);
+        let lacks_hidden = cut.hides_logs && as_of.hidden == HiddenLogs::Missing;
         let stored_time = match lost_catalog {
             None => self.store_time(as_of, &names, &excluded, &finished, outcome),
             Some(_) => Ok(()),
@@ -336,7 +339,9 @@ impl<'a> BackupPass<'a> {
         self.ensure_id(outcome)?;
         self.clear_access(&catalog, outcome)?;
         self.session().finish_first_copy(&catalog, outcome)?;
-        outcome.may_recover |= lost_catalog.is_some();
+        // These concern no log that the backup has, so they leave no copy unfinished.
+        outcome.may_recover |= lacks_hidden || lost_catalog.is_some();
+        outcome.failures.extend(lacks_hidden.then_some(BackupError::HiddenLogs));
         outcome.failures.extend(lost_catalog);
         Ok(None)
     }
@@ -359,7 +364,8 @@ impl<'a> BackupPass<'a> {
     /// Gives a backup its id, unless another run has to finish the default log. No run can copy past damage.
     fn ensure_id(&self, outcome: &Outcome) -> Result<(), BackupError> {
         let leaves_default_unfinished = |failure: &BackupError| {
-            failure.log().is_some_and(LogName::is_default) && failure.class() != ErrorClass::Damaged
+            failure.log().is_some_and(LogName::is_default)
+                && (failure.class() != ErrorClass::Damaged || failure.is_outrun())
         };
         if self.options.is_restore || outcome.failures.iter().any(leaves_default_unfinished) {
             return Ok(());
@@ -489,6 +495,7 @@ impl<'a> BackupPass<'a> {
         if is_doubtful
             && !self.recognizes_source(catalog)?
             && (mismatch.is_some() || !self.has_restored(catalog)?)
+            && !self.is_deletion_noted_soon(catalog)?
         {
             return Err(match mismatch {
                 Some(number) => outcome.failures.remove(number),
@@ -555,6 +562,25 @@ impl<'a> BackupPass<'a> {
         }
         Ok(())
     }
+}
+
+/// Finds a log that has lost a race with its source's retention or deletions, and may win it with a newer cut. After
+/// the last attempt, such a log fails alone.
+fn find_worth_another_attempt<'a>(
+    finished: &'a [Finished],
+    n_attempts: usize,
+    outcome: &'a mut Outcome,
+) -> Option<&'a LogName> {
+    outcome.may_recover |= outcome.failures.iter().any(BackupError::is_outrun);
+    if let Some(failure) = outcome.failures.iter().find(|failure| failure.is_outrun())
+        && n_attempts < MAX_OUTRUN_ATTEMPTS
+    {
+        return failure.log();
+    }
+    if n_attempts >= MAX_ATTEMPTS {
+        return None;
+    }
+    finished.iter().find(|log| log.has_passed_cursor).map(|log| &log.entry.name)
 }
 
 /// Finds the logs of the backup that the source has created again, and the `deleted` partitions of the topics that it

@@ -26,6 +26,8 @@ pub(super) const RECREATED: &str = "was deleted and created again";
 pub(crate) struct Options {
     pub(crate) only: Option<LogName>,
     pub(crate) excluded: Vec<LogName>,
+    /// Whether the logs that the source's ACL hides aren't wanted.
+    pub(crate) is_visible_only: bool,
     pub(crate) prunes: bool,
     pub(crate) accepts_loss: bool,
     pub(crate) compresses: bool,
@@ -142,7 +144,12 @@ impl Session<'_> {
     ) -> Result<(), BackupError> {
         let accepts_damage = !self.options.is_restore && !self.backup.is_of_kafka();
         let is_final = |failure: &BackupError| {
-            accepts_damage && failure.class() == ErrorClass::Damaged && !failure.has_lost_outcomes()
+            // Unlike a named log, the default log has no mark of its own.
+            let needs_mark = failure.is_outrun() && failure.log().is_some_and(LogName::is_default);
+            accepts_damage
+                && failure.class() == ErrorClass::Damaged
+                && !failure.has_lost_outcomes()
+                && !needs_mark
         };
         if !outcome.failures.iter().all(is_final) {
             return Ok(());

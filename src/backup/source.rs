@@ -95,6 +95,8 @@ pub(crate) struct Cut {
     pub(super) baselines: Option<Baselines>,
     /// Whether the source has stored ACL rules or users. They are never copied.
     pub(super) has_stored_access: bool,
+    /// Whether a server's ACL keeps logs out of the list that the caller gets.
+    pub(super) hides_logs: bool,
 }
 
 impl Cut {
@@ -105,7 +107,12 @@ impl Cut {
         has_stored_access: bool,
     ) -> Cut {
         let logs = logs.into_iter().map(|log| (log.0.id, log)).collect();
-        Cut { logs, ids, baselines, has_stored_access }
+        Cut { logs, ids, baselines, has_stored_access, hides_logs: false }
+    }
+
+    #[cfg(feature = "program")]
+    pub(crate) fn hiding_logs(self, hides_logs: bool) -> Cut {
+        Cut { hides_logs, ..self }
     }
 
     /// The cut of a directory. `refreshed` returns a reader of a log as it is now.

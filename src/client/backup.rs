@@ -22,6 +22,7 @@ pub(crate) struct CatalogVersion {
     pub(crate) ids: KeptIds,
     pub(crate) baselines: Option<Baselines>,
     pub(crate) has_stored_access: bool,
+    pub(crate) hides_logs: bool,
 }
 
 impl Client {
@@ -65,10 +66,11 @@ impl Client {
         }
 
         let has_stored_access = logs.iter().any(|log| log.has_stored_access);
+        let hides_logs = logs.iter().any(|log| log.hides_logs);
         let logs: Option<_> = logs.into_iter().map(parse).collect();
         let logs = logs.ok_or_else(|| invalid("log"))?;
         let ids = parse_ids(pages).ok_or_else(|| invalid("list of transactional ids"))?;
-        Ok(CatalogVersion { logs, ids, baselines, has_stored_access })
+        Ok(CatalogVersion { logs, ids, baselines, has_stored_access, hides_logs })
     }
 
     /// The logs that the caller may consume, without their offsets. Unlike [`Client::list_logs`], this also works if

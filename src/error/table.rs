@@ -408,8 +408,8 @@ stable_codes! {
     /// The source has removed records or delete markers that the backup lacks. Begin a new backup, or add
     /// `--accept-loss`.
     BackupGap = row("backup_gap", NotInLog),
-    /// The backup has lost records, or begins later than its source. Keep it, and begin a new one. A restore from it
-    /// needs `--accept-loss`.
+    /// The backup has lost records, or begins later than its source. Keep it, and begin a new one. Restoring,
+    /// promoting or continuing it needs `--accept-loss`.
     BackupLacksRecords = row("backup_lacks_records", Damaged),
     /// The backup and the source or the live topic have different histories, so nothing was mixed. The hint names the
     /// way on.

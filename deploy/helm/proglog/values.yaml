@@ -158,6 +158,8 @@ backup:
   activeDeadlineSeconds: 3600
   # Removes the records and logs that the cluster has removed.
   prune: false
+  # Succeeds although the ACL hides topics from the backup's user.
+  visibleOnly: false
   # Continues after retention has removed records before they were copied.
   acceptLoss: false
   # Credentials with the permission `consume`, as for `test`.

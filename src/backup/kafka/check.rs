@@ -96,7 +96,7 @@ fn inspect(
     Ok(Search { number, rest, newest: None, expects_gap })
 }
 
-/// Warns of a lost end, which the pass copies again. With `--accept-loss`, gives up a lost start that Kafka lacks, too.
+/// Warns of a lost end, which the pass copies again. With `--accept-loss`, gives up a lost start.
 fn admit_lost_segments(
     session: &Session<'_>,
     partition: &Partition,
@@ -109,15 +109,13 @@ fn admit_lost_segments(
             "log {log}: the backup has lost {lost}, so this run copies what Kafka has of them again"
         );
     }
+    session.own(copy.note_late_start(partition.log_start()))?;
     if let Some(lost) = copy.lost_start()
-        && lost.end <= partition.log_start()
         && session.options.accepts_loss
     {
         session.own(copy.accept_lost_start())?;
         let lost = offset_range(&lost);
-        tracing::warn!(
-            "log {log}: the backup lacks {lost}. Kafka lacks them, too, and --accept-loss accepts that"
-        );
+        tracing::warn!("log {log}: the backup lacks {lost}, and --accept-loss accepts that");
     }
     Ok(())
 }

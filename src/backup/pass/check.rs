@@ -2,6 +2,8 @@
 //! source at all.
 
 use std::ops::Range;
+use std::thread;
+use std::time::Duration;
 
 use super::{BackupPass, Checked, Compared, Warning};
 use crate::backup::error::BackupError;
@@ -11,6 +13,9 @@ use crate::log::copies::backup::LogCopy;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{Catalog, Frames, LogEntry, Offset};
 use crate::text::words::offset_range;
+
+/// How long a source may take to write down a deletion that its catalog already shows.
+const NOTE_DELAY: Duration = Duration::from_millis(500);
 
 impl BackupPass<'_> {
     /// If the backup has a log with this id, fails unless that copy matches the start of the source's log.
@@ -133,14 +138,29 @@ impl BackupPass<'_> {
     }
 
     /// Whether the backup was made from this source: both have a named log with the same id, or the same record in the
-    /// default log. This also considers the logs that `--log` or `--exclude` leave out.
+    /// default log, or the source has deleted one of the backup's logs. This also considers the logs that `--log` or
+    /// `--exclude` leave out.
     pub(super) fn recognizes_source(&self, catalog: &Catalog) -> Result<bool, BackupError> {
         let (default, named): (Vec<_>, Vec<_>) =
             source::logs(self.source, None)?.into_iter().partition(|log| log.name.is_default());
         let has_common_record =
             |log| self.check(log, catalog).is_ok_and(|log| log.compared > Compared::Nothing);
         Ok(named.iter().any(|log| catalog.find(&log.name, Some(log.id)).is_ok())
-            || default.iter().any(has_common_record))
+            || default.iter().any(has_common_record)
+            || self.has_deleted_any(catalog)?)
+    }
+
+    /// Asks a source that wasn't recognized once more. Otherwise a standby could end in the middle of a deletion.
+    pub(super) fn is_deletion_noted_soon(&self, catalog: &Catalog) -> Result<bool, BackupError> {
+        thread::sleep(NOTE_DELAY);
+        self.has_deleted_any(catalog)
+    }
+
+    /// Ids are random, so no other source has one of the backup's on its list of deleted logs.
+    fn has_deleted_any(&self, catalog: &Catalog) -> Result<bool, BackupError> {
+        let named = catalog.logs().filter(|log| !log.name.is_default());
+        let ids = Vec::from_iter(named.map(|log| log.id));
+        Ok(!self.source.deleted_among(&ids)?.is_empty())
     }
 
     /// Whether all named logs of the backup have come back under new ids, as `topics restore` gives them. The newest

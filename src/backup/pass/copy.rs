@@ -65,8 +65,10 @@ impl BackupPass<'_> {
         let is_current = log.is_current() && !(is_first && self.may_be_unfinished(&log)?);
         let Checked { entry, bounds, copied, compared, set_aside, may_prune, .. } = log;
         let had_records = copied.as_ref().is_some_and(|it| !it.is_empty());
-        let is_uncompared =
-            had_records && matches!(compared, Compared::Nothing | Compared::Beginning);
+        let is_uncompared = had_records
+            && matches!(compared, Compared::Nothing | Compared::Beginning)
+            && !self.created.lock().contains(&entry.id);
+        let first_due = copied.as_ref().map_or(Offset(0), |it| it.end).max(bounds.offsets.start);
 
         let mut report =
             Copied { name: entry.name.clone(), is_uncompared, set_aside, ..Copied::default() };
@@ -79,7 +81,7 @@ impl BackupPass<'_> {
                 (copied.clone(), Ok(()))
             }
             _ => {
-                let opened = self.open(&entry);
+                let opened = self.open(&entry, copied.is_some().then_some(&bounds));
                 let Some(mut copy) = self.tolerate(&entry, opened, outcome)? else {
                     return Ok(None);
                 };
@@ -108,7 +110,7 @@ impl BackupPass<'_> {
                     let waits = copy.has_transactions();
                     self.pack(&entry, &mut copy, prunes && !waits, is_first)?;
                     finished.needs_packing = prunes && waits && entry.settings.compact;
-                    Ok(())
+                    self.check_not_outrun(&entry, first_due..bounds.offsets.start)
                 });
 
                 let offsets = self.own(copy.finish())?;
@@ -153,9 +155,9 @@ impl BackupPass<'_> {
             self.own(copy.prune(bounds.removed_to))?;
         }
         finished.lack = self.judge_start(log, copy, bounds)?;
-        let start = copy.offsets().start;
-        if start <= bounds.offsets.start && copy.lost_start().is_none() {
-            finished.begun_at = Some(start);
+        if copy.lost_start().is_none() {
+            // An earlier start of the source shows the next run that the records in between were given up.
+            finished.begun_at = Some(copy.offsets().start.min(bounds.offsets.start));
         }
         Ok(())
     }
@@ -206,11 +208,16 @@ impl BackupPass<'_> {
         Cursor { offset: cursor.offset.min(end), updated_us, ..cursor.clone() }
     }
 
-    /// Opens the backup's log, and creates it if need be.
-    fn open(&self, log: &LogEntry) -> Result<LogCopy, BackupError> {
+    /// Opens the backup's log, and creates it if need be. An existing copy was `checked` against these bounds.
+    fn open(&self, log: &LogEntry, checked: Option<&Bounds>) -> Result<LogCopy, BackupError> {
         self.create_copy(log, || Ok(self.read_source(log, Offset(0), false)?.0.offsets.start))?;
         self.own(self.backup.update_codec(log))?;
-        self.own(self.backup.open_log(log))
+        let mut copy = self.own(self.backup.open_log(log))?;
+        // Even a transfer that fails saves new bounds, after which a lost start would look like a truncation.
+        if let Some(bounds) = checked {
+            self.note_late_start(log, &mut copy, bounds)?;
+        }
+        Ok(copy)
     }
 
     /// Creates the backup's log, unless the backup's catalog lists it.

@@ -2,6 +2,8 @@
 //!
 //! A copy that a run has finished promises to have all records, so it needs `--accept-loss`. A first copy promises
 //! nothing yet. It begins with the records that retention removes next, so it passes that gap by itself.
+//!
+//! A gap that opens during a pass may leave nothing of the cut, so the pass then takes a new one.
 
 use std::ops::Range;
 
@@ -74,6 +76,18 @@ impl BackupPass<'_> {
         }
         self.note_gap(log, copy, next..start)?;
         Ok(next)
+    }
+
+    /// Fails if the source has removed the offsets `skipped` since the pass has checked the log.
+    pub(super) fn check_not_outrun(
+        &self,
+        log: &LogEntry,
+        skipped: Range<Offset>,
+    ) -> Result<(), BackupError> {
+        if self.options.is_restore || self.end_of_deleted(log, skipped.clone())? >= skipped.end {
+            return Ok(());
+        }
+        Err(BackupError::Outrun { log: log.name.clone() })
     }
 
     /// Tells a restore that the gap of a compacted log may have deleted keys. This has to come before the copy goes on.

@@ -1,7 +1,7 @@
 //! Finds the records that a copy should have and lacks, because it has lost segments, or begins later than its source.
 //!
 //! A lost end is copied again. Records before the copy's start can't be added, so such a log gets all new records, and
-//! then fails.
+//! then fails. Its bounds keep that lack, so every command finds it as it finds a lost segment.
 
 use std::ops::Range;
 
@@ -62,6 +62,25 @@ impl BackupPass<'_> {
         }
     }
 
+    /// Notes in the bounds of a copy that it begins later than its source, unless its owner has chosen that start. The
+    /// source's `bounds` have to be newer than that start.
+    pub(super) fn note_late_start(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        bounds: &Bounds,
+    ) -> Result<(), BackupError> {
+        let start = bounds.offsets.start;
+        if self.options.is_restore || copy.offsets().start <= start {
+            return Ok(());
+        }
+        // Only bounds tell a truncation from a loss of files.
+        if copy.has_bounds() && self.begun_at(log, copy)? <= start {
+            return Ok(());
+        }
+        self.own(copy.expect_start(start))
+    }
+
     /// Returns the failure for the records that a copy lacks before its start, or warns of them. The source's `bounds`
     /// have to be newer than that start.
     pub(super) fn judge_start(
@@ -75,6 +94,7 @@ impl BackupPass<'_> {
         }
         let only_in_source = bounds.offsets.start..copy.offsets().start;
         if !only_in_source.is_empty() {
+            self.note_late_start(log, copy, bounds)?;
             return self.judge_late_start(log, copy, only_in_source);
         }
         let Some(lost) = copy.lost_start().or_else(|| lost_in_both(copy, bounds)) else {
@@ -100,13 +120,15 @@ impl BackupPass<'_> {
             let log = log.name.clone();
             return Ok(Some(BackupError::SourceLacksRecords { log, offsets, source_start }));
         }
-        // A copy that began earlier has had these records. Any other has inherited their loss from its source.
+        // A copy that began earlier has had these records, and was perhaps the only one to keep them.
         if self.begun_at(log, copy)? < lost.end {
             return Ok(Some(self.lacks(log, lost, Lack::Start)));
         }
 
-        let cause = "Its source had lost them. `verify` and `restore` report that until a backup has --accept-loss";
-        self.warn_of_start(log, &lost, cause);
+        // The source has removed records that this copy never had, unless damage explains its start.
+        if bounds.damage.is_none() {
+            self.own(copy.accept_lost_start())?;
+        }
         Ok(None)
     }
 
@@ -114,24 +136,28 @@ impl BackupPass<'_> {
     fn judge_late_start(
         &self,
         log: &LogEntry,
-        copy: &LogCopy,
+        copy: &mut LogCopy,
         offsets: Range<Offset>,
     ) -> Result<Option<BackupError>, BackupError> {
-        let lack = if copy.has_hole() {
-            Lack::MiddleInSource
-        } else if offsets.start < self.begun_at(log, copy)? {
-            Lack::BegunLater
-        } else if copy.lost_start().is_some() {
-            Lack::StartInSource
-        } else {
-            let cause = format!(
-                "The source still has them, so {} was probably truncated or repaired. Only a new backup gets them",
-                quoted(self.path.as_os_str())
-            );
-            self.warn_of_start(log, &offsets, &cause);
-            return Ok(None);
-        };
-        Ok(Some(self.lacks(log, offsets, lack)))
+        if copy.has_hole() {
+            return Ok(Some(self.lacks(log, offsets, Lack::MiddleInSource)));
+        }
+        if copy.lost_start().is_some() {
+            if !self.options.accepts_loss {
+                let has_begun_later = offsets.start < self.begun_at(log, copy)?;
+                let lack = if has_begun_later { Lack::BegunLater } else { Lack::StartInSource };
+                return Ok(Some(self.lacks(log, offsets, lack)));
+            }
+            self.own(copy.accept_lost_start())?;
+        }
+
+        let cause = format!(
+            "The source still has them, but they were given up in {}, by a truncation or with --accept-loss. Only a \
+             new backup gets them",
+            quoted(self.path.as_os_str())
+        );
+        self.warn_of_start(log, &offsets, &cause);
+        Ok(None)
     }
 
     /// The start that a run has given the copy, by beginning or pruning it.

@@ -1,14 +1,16 @@
 //! Decides up to which time a copy lacks no record, and which logs hold that time back.
 //!
-//! A log has *stalled* if a pass has failed to copy its new records, or if the copy has it and a flag or an ACL leaves it
-//! out. A log that only lacks old records, or that the source no longer has, hasn't stalled.
+//! A log has *stalled* if a pass has failed for it, even only for lack of old records, or if the copy has it and a flag
+//! or an ACL leaves it out. So have the logs that an ACL has always hidden, unless they aren't wanted. A log that the
+//! source no longer has hasn't stalled.
 
 use std::collections::BTreeSet;
 
 use super::{BackupPass, Finished};
 use crate::backup::error::BackupError;
 use crate::backup::outcome::Outcome;
-use crate::log::copies::backup::as_of::AsOf;
+use crate::backup::source::Cut;
+use crate::log::copies::backup::as_of::{AsOf, HiddenLogs};
 use crate::log::{LogEntry, LogName};
 
 impl BackupPass<'_> {
@@ -27,6 +29,8 @@ impl BackupPass<'_> {
         let failed = outcome.failures.iter().filter_map(BackupError::log);
         let mut stalled = BTreeSet::from_iter(failed.filter(|log| !current.contains(log)).cloned());
         stalled.extend(outcome.hidden.iter().cloned());
+        let lacking = finished.iter().filter(|log| log.lack.is_some() || log.has_passed_cursor);
+        stalled.extend(lacking.map(|log| log.entry.name.clone()));
 
         // Each of the copy's other logs is either left out, or gone from the source.
         let mut as_of = of_source;
@@ -68,6 +72,21 @@ impl BackupPass<'_> {
         self.put_time(&as_of)
     }
 
+    /// Adds what the copy doesn't get from a source with this cut. A source that is itself a copy has stated its own.
+    pub(super) fn with_omissions(&self, mut as_of: AsOf, cut: &Cut) -> AsOf {
+        as_of.has_stored_access |= cut.has_stored_access;
+        let has_missing = cut.hides_logs || as_of.hidden == HiddenLogs::Missing;
+        if self.options.only.is_some() {
+            as_of.hidden = HiddenLogs::None;
+        } else if has_missing && self.options.is_visible_only {
+            as_of.hidden = HiddenLogs::Unwanted;
+        } else if cut.hides_logs {
+            as_of.hidden = HiddenLogs::Missing;
+            as_of.time_us = as_of.time_us.min(self.time_of_hidden());
+        }
+        as_of
+    }
+
     /// Notes a log that has kept the whole backup at its previous cut.
     pub(super) fn store_overtaken(&self, log: &LogName) -> Result<(), BackupError> {
         let mut as_of = self.backup.as_of().unwrap_or_default();
@@ -80,6 +99,13 @@ impl BackupPass<'_> {
         self.own(self.backup.put_as_of(as_of))?;
         self.observer.note_time(as_of);
         Ok(())
+    }
+
+    /// The copy's previous time, unless that didn't include the hidden logs.
+    fn time_of_hidden(&self) -> Option<u64> {
+        let previous = self.backup.as_of()?;
+        let were_left_out = previous.hidden == HiddenLogs::Unwanted || previous.only.is_some();
+        if were_left_out { None } else { previous.time_us }
     }
 
     /// The copy's previous time, unless that didn't include one of these logs.

@@ -221,6 +221,7 @@ impl Server for Fake {
                 ids: KeptIds::default(),
                 baselines: None,
                 has_stored_access: false,
+                hides_logs: false,
             })
         })
     }

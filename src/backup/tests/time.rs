@@ -121,6 +121,7 @@ fn the_file_keeps_its_format_and_any_damage_is_noticed() {
         only: LogName::new("orders").ok(),
         deleted: names(&["clicks"]),
         has_stored_access: true,
+        ..AsOf::default()
     };
     assert_eq!(as_of.encode(), golden);
     assert_eq!(AsOf::decode(golden), Some(as_of));

@@ -93,6 +93,12 @@ pub(crate) struct BackupArgs {
     #[arg(value_parser = LogName::new)]
     exclude: Vec<LogName>,
 
+    /// Succeed although the server's ACL hides logs, because the visible ones are all that is wanted
+    ///
+    /// Without this flag or --log, such a run copies the visible logs, and then exits with 1.
+    #[arg(long)]
+    visible_only: bool,
+
     /// Remove the records and the logs that the source has removed
     ///
     /// This flag also compacts the copy of a compacted log. The source can't be a node's directory. A log is removed
@@ -108,8 +114,8 @@ pub(crate) struct BackupArgs {
     compress: bool,
 
     /// If the source has removed records before they were copied, or a standalone source has lost their files, mark
-    /// them as lost and continue. Also give up records that DEST has lost and the source lacks, and continue if its ACL
-    /// hides a log that DEST has
+    /// them as lost and continue. Also give up the records that DEST lacks before its start or has lost at its end.
+    /// With --visible-only, continue if the ACL hides a log that DEST has
     #[arg(long)]
     accept_loss: bool,
 
@@ -154,6 +160,7 @@ pub(crate) fn run(
     let mut options = Options {
         only: args.only.clone(),
         excluded: args.exclude.clone(),
+        is_visible_only: args.visible_only,
         prunes: args.prune,
         accepts_loss: args.accept_loss,
         compresses: args.compress,

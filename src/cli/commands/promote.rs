@@ -73,7 +73,7 @@ pub(crate) struct PromoteArgs {
     #[arg(long, value_name = "TOPIC", value_delimiter = ',', value_parser = LogName::parse_topic)]
     no_gap_in: Vec<LogName>,
 
-    /// Promote the copy although logs have stalled or lack segments
+    /// Promote the copy although logs have stalled, lack records, or were hidden from its backup
     #[arg(long)]
     accept_loss: bool,
 }

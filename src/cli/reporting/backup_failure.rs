@@ -22,6 +22,12 @@ use crate::text::words::offset_range;
 const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new one in \
                           another directory";
 
+const SEE_ALL: &str = "ask for the permission `consume` on `*`, or add --visible-only if you want only the logs that \
+                       you can see";
+
+const PUT_CATALOG_BACK: &str = "put the catalog back before the server stops. Otherwise `proglog restore` this backup \
+                                into an empty directory, although the run reports this damage";
+
 impl From<&BackupError> for Failure {
     fn from(error: &BackupError) -> Failure {
         let mut failure = Failure::new(error.code(), error.to_string()).exit(error.class().into());
@@ -96,7 +102,9 @@ fn hint(error: &BackupError) -> Option<String> {
         #[cfg(feature = "program")]
         BackupError::Kafka(error) => kafka_hint(error)?,
         BackupError::NothingPermitted => "ask the server's administrator for the permission `consume`".into(),
-        BackupError::Unlisted { .. } => "ask for the permission `consume` on it, or leave it out with --exclude; if it is being restored, wait for that".into(),
+        BackupError::HiddenLogs => SEE_ALL.into(),
+        BackupError::Unlisted { .. } => "ask for the permission `consume` on it, or leave it out with --exclude and \
+            --visible-only; if it is being restored, wait for that".into(),
         BackupError::BackupOfKafka { .. } => "continue it with --kafka, or name another directory as DEST".into(),
         BackupError::DirectoryOfServer { .. } | BackupError::OtherServersAccess { .. } => "name another directory as DEST".into(),
         BackupError::Promoted { .. } => "stop the job that copies into it, or name a new directory as DEST. If `promote` was \
@@ -124,6 +132,7 @@ fn hint(error: &BackupError) -> Option<String> {
             "back up over a faster link, or set the log's --compact-min-lag to more than the time that its copy takes"
                 .into()
         }
+        BackupError::Outrun { .. } => "run the command again over a faster link, or let the log retain more".into(),
         BackupError::PassedCursor { .. } => "run the command again, or delete records less often".into(),
         BackupError::MissingKeys { log, backup } => format!(
             "finish the copy from a source that has the whole log. To accept instead that the copy lacks some keys, and has \
@@ -143,11 +152,7 @@ fn hint(error: &BackupError) -> Option<String> {
         BackupError::LostLog { cause } => {
             format!("{}. With --accept-loss, the backup goes on without the records that it lacks", hint(cause)?)
         }
-        BackupError::LostCatalog { .. } => {
-            "put the catalog back before the server stops. Otherwise `proglog restore` this backup into an empty \
-             directory, although the run reports this damage"
-                .into()
-        }
+        BackupError::LostCatalog { .. } => PUT_CATALOG_BACK.into(),
         BackupError::InSetAside { dir, .. } => format!(
             "an earlier run set this copy of the log aside. To copy the whole log again, move {} out of the backup",
             quoted(dir.as_os_str())
@@ -164,25 +169,31 @@ fn hint(error: &BackupError) -> Option<String> {
 fn hint_for_lack(log: &LogName, lack: Lack, backup: &Path) -> String {
     let dir = quoted(backup.as_os_str());
     let put_back = "put the files back from another copy of the backup";
+    let begin_anew = format!(
+        "keep {dir}, which may have the only copy of other records, and begin a new backup in another directory"
+    );
+    let repair = format!(
+        "`proglog -d {dir} repair --yes --accept-loss{}`",
+        flag(LOG, log.as_str().as_ref())
+    );
     match lack {
-        Lack::BegunLater | Lack::StartInSource | Lack::MiddleInSource => format!(
-            "keep {dir}, which may have the only copy of other records, and begin a new backup in another directory"
-        ),
+        Lack::BegunLater | Lack::StartInSource => {
+            format!("{begin_anew}. To go on without those records instead, add --accept-loss once")
+        }
+        Lack::MiddleInSource => {
+            format!("{begin_anew}. To go on without those records instead, run {repair}")
+        }
         Lack::Start | Lack::End => {
             format!("{put_back}, or add --accept-loss once to accept that those records are lost")
         }
-        Lack::Middle => format!(
-            "{put_back}, or accept that those records are lost with `proglog -d {dir} repair --yes --accept-loss{}`",
-            flag(LOG, log.as_str().as_ref())
-        ),
+        Lack::Middle => format!("{put_back}, or accept that those records are lost with {repair}"),
     }
 }
 
 fn hint_for_lost_start(log: &LogName, source_start: Offset) -> String {
     format!(
         "keep your older backups, which may have the only copy of those records, and restore them from there. To give \
-         them up instead, run `proglog truncate --before {source_start}{}`, and then this backup once with \
-         --accept-loss",
+         them up instead, run `proglog truncate --before {source_start}{}`",
         flag(LOG, log.as_str().as_ref())
     )
 }

@@ -6,12 +6,15 @@ use serde::Serialize;
 
 use super::context::Context;
 use crate::log::CatalogReader;
-use crate::log::copies::backup::as_of::AsOf;
+use crate::log::copies::backup::as_of::{AsOf, HiddenLogs};
 use crate::text::time::{display_time, now_us};
 use crate::text::words::{counted, named_up_to};
 
 /// The most stalled logs that a sentence names. JSON has them all.
 const MAX_NAMED_LOGS: usize = 10;
+
+/// What is wrong with a copy that was to get all logs, and didn't.
+pub(crate) const LACKS_HIDDEN: &str = "the copy lacks the logs that its source's ACL has hidden";
 
 /// A copy's time as `info` shows it.
 #[derive(Debug, Serialize)]
@@ -19,6 +22,8 @@ pub(crate) struct CopyTime {
     /// `null` if the time is unknown.
     as_of: Option<String>,
     stalled: Vec<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    lacks_hidden_logs: bool,
     #[serde(skip)]
     pub(crate) sentence: String,
 }
@@ -28,6 +33,7 @@ impl From<AsOf> for CopyTime {
         CopyTime {
             as_of: as_of.time_us.map(display_time),
             stalled: as_of.stalled.iter().map(ToString::to_string).collect(),
+            lacks_hidden_logs: as_of.hidden == HiddenLogs::Missing,
             sentence: sentence(&as_of),
         }
     }
@@ -63,6 +69,11 @@ pub(crate) fn sentence(as_of: &AsOf) -> String {
     time.extend(
         named_up_to("log", &excluded, MAX_NAMED_LOGS).map(|logs| format!(", without the {logs}")),
     );
+    match as_of.hidden {
+        HiddenLogs::None => {}
+        HiddenLogs::Unwanted => time += ", for the visible logs only",
+        HiddenLogs::Missing => time += ", because its source's ACL hides logs",
+    }
     match stalled(as_of) {
         Some(stalled) => format!("{time}; {stalled}"),
         None => time,
@@ -78,6 +89,9 @@ pub(crate) fn read(dir: &Path) -> Option<AsOf> {
 pub(crate) fn note(context: &Context) {
     if let Some(as_of) = read(&context.root) {
         context.note(&format!("this copy is {}", sentence(&as_of)));
+        if as_of.hidden == HiddenLogs::Missing {
+            context.warn(LACKS_HIDDEN);
+        }
     }
 }
 

@@ -109,7 +109,8 @@ impl Source for Target {
                     catalog.ids,
                     catalog.baselines,
                     catalog.has_stored_access,
-                ))
+                )
+                .hiding_logs(catalog.hides_logs))
             }
         }
     }

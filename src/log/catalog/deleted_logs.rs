@@ -1,4 +1,4 @@
-//! The file `logs/deleted-logs`, which has the ids of the last logs that users have deleted.
+//! The file `logs/deleted-logs`, which has the ids of the last logs that users have deleted or replaced.
 //!
 //! A catalog also lacks a log after a restore, a snapshot of the file system, or damage. So `backup --prune` deletes a
 //! copy only if its id is in this file. An id that is missing merely keeps that copy, so the file isn't synced, and a

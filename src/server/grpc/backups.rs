@@ -56,6 +56,7 @@ pub(super) async fn catalog(
     let with_summaries = request.get_ref().with_summaries;
     let wants_ids = request.get_ref().with_transactional_ids;
     let ids = wants_ids.then(|| id_parts(Arc::clone(&catalog), target::caller(&request)));
+    let hides_logs = only.is_none() && hides_logs(service, &catalog, &caller).await;
     let is_wanted = move |name: &LogName| {
         only.as_ref().is_none_or(|only| only.covers(name)) && caller.may(name, BACKUP)
     };
@@ -69,8 +70,21 @@ pub(super) async fn catalog(
     });
     let parts =
         logs.flat_map(move |log| parts(stable.of(&log), log, baselines.as_ref(), with_summaries));
-    let parts = parts.map(move |part| v1::CatalogPart { has_stored_access, ..part });
+    let parts = parts.map(move |part| v1::CatalogPart { has_stored_access, hides_logs, ..part });
     Ok(Box::pin(stream::iter(parts.chain(ids.into_iter().flatten()).map(Ok))))
+}
+
+/// Whether the caller's list of logs is incomplete. Every server has a default log, so that counts only with records.
+async fn hides_logs(service: &LogService, catalog: &Catalog, caller: &Caller) -> bool {
+    if catalog.logs().any(|log| !log.name.is_default() && !caller.may_see(&log.name)) {
+        return true;
+    }
+    let default = LogName::default();
+    if caller.may_see(&default) {
+        return false;
+    }
+    let Ok(log) = service.logs.get(&default, None).await else { return true };
+    !log.latest_info().await.is_ok_and(|info| info.lowest == log.append_offset())
 }
 
 /// The messages for one log. The first has its numbers, and each has some of its cursors.
@@ -93,6 +107,7 @@ fn parts(
         cursors: Vec::new(),
         transactional_ids: None,
         has_stored_access: false,
+        hides_logs: false,
         deleted_log_ids: Vec::new(),
         baselines: baselines.map(|all| all.of_one(log.id).encode().into()),
         summary: with_summary.then(|| LogSummary::of(&log, &[], None).into()),

@@ -13,8 +13,8 @@ pub(crate) fn standby_metrics(age: Option<Duration>, n_stalled_logs: usize) -> S
         ),
         (
             "proglog_backup_stalled_logs",
-            "From `backup --metrics-addr`: the logs that the last pass has failed to copy, or that the copy has and \
-             that pass has left out",
+            "From `backup --metrics-addr`: the logs that have failed in the last pass, or that the copy has and that \
+             pass has left out. Those that the ACL hides add 1, unless there is `--visible-only`",
             n_stalled_logs.to_string(),
         ),
     ];

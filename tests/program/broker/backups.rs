@@ -255,8 +255,12 @@ fn a_backup_fails_if_the_acl_hides_a_log_that_it_has_copied_before() {
     let ran = back_up("ann", "--quiet --output json");
     assert_eq!(ran.exit, Some(1), "{}", ran.stderr);
     assert!(ran.stderr.contains("theirs wasn't copied"), "{}", ran.stderr);
-    back_up("ann", "--exclude theirs").success();
-    back_up("ann", "--accept-loss").success();
+    assert_eq!(back_up("ann", "--visible-only").exit, Some(1));
+    for flag in ["--exclude theirs", "--accept-loss"] {
+        assert_eq!(back_up("ann", flag).exit, Some(1));
+    }
+    back_up("ann", "--visible-only --exclude theirs").success();
+    back_up("ann", "--visible-only --accept-loss").success();
 }
 
 #[test]

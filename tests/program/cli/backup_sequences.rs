@@ -256,7 +256,9 @@ fn a_backup_without_its_first_or_a_middle_segment_fails_and_still_gets_new_recor
         for (files, left) in [("0.", [2, 3]), ("2.", [0, 1]), ("2.store", [0, 1])] {
             let place = backed_up();
             remove_matching(&folder(&place, "copy", log), files);
-            for flags in ["", " --prune --accept-loss --compress"] {
+            // Only a repair can give up a middle segment.
+            let consent = if files == "0." { "" } else { " --accept-loss" };
+            for flags in [String::new(), format!(" --prune --compress{consent}")] {
                 grow(&place, log, 1);
                 assert_fails(place.run(&format!("backup copy{flags}")), 3, "begin a new backup");
             }
@@ -302,11 +304,85 @@ fn a_backup_that_was_pruned_or_begun_later_than_a_restored_source_fails() {
         restore(&place, "older");
         grow(&place, log, 1);
 
-        for backup in ["copy", "later", "copy --accept-loss", "later --prune"] {
+        for backup in ["copy", "later", "copy", "later --prune"] {
             let output = place.run(&format!("backup {backup} --output json"));
             assert!(output.stdout.contains(r#""next_offset":7"#), "{}", output.stdout);
             assert_fails(output, 3, "backup_lacks_records");
         }
+    }
+}
+
+/// Checks that each command sees whether `copy` lacks records of `log`.
+#[track_caller]
+fn assert_lack(place: &Place, log: &str, is_lacking: bool) {
+    let exit = Some(if is_lacking { 3 } else { 0 });
+    assert_eq!(place.run("backup copy").exit, exit);
+    assert_eq!(verdict(place, "copy"), exit);
+    let info = place.run_bare("-d copy info").stdout;
+    assert_eq!(info.contains(&format!("{log} has stalled")), is_lacking, "{info}");
+
+    copy_tree(&path(place, "copy"), &path(place, "site"));
+    for command in ["-d site promote --yes", "-d new restore copy", "-d copy backup second"] {
+        let output = place.run_bare(command);
+        assert_eq!(output.exit, exit, "{command}: {}", output.stderr);
+    }
+    let made = ["site", "new", "second"].map(|dir| path(place, dir));
+    made.iter().filter(|dir| dir.exists()).for_each(|dir| remove(dir));
+}
+
+#[test]
+fn every_command_sees_a_late_start_until_it_is_accepted_or_the_source_has_removed_it() {
+    for (log, is_accepted) in [("@default", true), ("t", true), ("t", false)] {
+        let place = backed_up();
+        place.run("backup older").success();
+        place.run(&format!("truncate --log {log} --before end")).success();
+        place.run("backup copy --prune").success();
+        restore(&place, "older");
+        assert_lack(&place, log, true);
+
+        if is_accepted {
+            place.run("backup copy --accept-loss").success();
+        } else {
+            place.run("truncate --log t --before 4").success();
+            assert_lack(&place, log, true);
+            place.run("truncate --log t --before end").success();
+        }
+        assert_lack(&place, log, false);
+    }
+}
+
+#[test]
+fn a_backup_without_its_first_segment_and_its_bounds_lacks_records() {
+    for log in LOGS {
+        let place = backed_up();
+        remove_matching(&folder(&place, "copy", log), &format!("0. {BOUNDS_FILE}"));
+        (0..2).for_each(|_| assert_lack(&place, log, true));
+        place.run("backup copy --accept-loss").success();
+        assert_lack(&place, log, false);
+    }
+}
+
+#[test]
+fn a_source_is_recognized_by_the_topic_that_it_has_deleted_or_replaced() {
+    for is_replaced_first in [false, true] {
+        from_both(|source| {
+            let place = &source.place;
+            source.run("topics create t");
+            grow(place, "t", 1);
+            source.back_up("").success();
+            if is_replaced_first {
+                let server = place.serve();
+                source.run(&format!("truncate --topic t --before end{}", to(&server)));
+                source.run(&format!("topics restore t --from copy --replace{}", to(&server)));
+                server.stop(Signal::TERM);
+            }
+            source.run("topics delete t --yes");
+            source.run("topics create t");
+            place.run_with("append --topic t", b"new").success();
+
+            assert!(source.back_up(" --prune").success().contains("set aside"));
+            assert_eq!(source.in_copy("read --topic t"), "new\n");
+        });
     }
 }
 
@@ -336,11 +412,9 @@ fn a_new_backup_keeps_the_lost_start_of_its_source_until_that_is_accepted() {
         let output = place.run("backup copy --prune");
         assert_eq!(output.exit, Some(3), "{}", output.stderr);
         follow_advice(&place, &output);
-        place.run("backup copy").success();
         assert_eq!(verdict(&place, "copy"), Some(3));
-        place.run("backup copy --accept-loss").success();
-        assert_eq!(verdict(&place, "copy"), Some(0));
         assert_eq!(place.run("backup copy").stderr, "");
+        assert_eq!(verdict(&place, "copy"), Some(0));
     }
 }
 

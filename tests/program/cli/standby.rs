@@ -11,6 +11,7 @@ use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
+use crate::broker::support::Guarded;
 use crate::cli::logs::assert_fails;
 use crate::cli::support::Place;
 use crate::servers::Servers;
@@ -289,6 +290,62 @@ fn a_follower_serves_its_age_and_names_no_topic() {
     poll_until("the copy has a time", PAUSE, || follower.metric("age_seconds").is_finite());
     let first = time(&place, "copy");
     poll_until("an idle source keeps the copy young", PAUSE, || time(&place, "copy") > first);
+}
+
+/// A server with the topic `orders`, which is all that the user `backup` may read, and the flags of root and that user.
+fn guarded(place: &Place) -> (Guarded, [String; 2]) {
+    let server = Guarded::start(
+        "p, root, *, admin\np, root, *, produce\np, root, *, consume\np, backup, orders, consume\n",
+    );
+    let logins = ["root", "backup"].map(|who| server.flags(who));
+    place.run_bare(&format!("topics create orders {}", logins[0])).success();
+    (server, logins)
+}
+
+#[test]
+fn a_backup_of_everything_fails_while_the_acl_hides_a_topic() {
+    let place = Place::new();
+    let (_server, [root, user]) = guarded(&place);
+    let back_up = |flags: &str| place.run_bare(&format!("backup {flags} {user}"));
+    // The default log is hidden, too, but has no records.
+    back_up("copy").success();
+    let whole = time(&place, "copy");
+
+    place.run_bare(&format!("topics create payments {root}")).success();
+    for flags in ["copy", "copy --accept-loss", "copy --exclude payments", "first"] {
+        assert_fails(back_up(flags), 1, "--visible-only");
+    }
+    assert!(!back_up("copy").stderr.contains("payments"));
+    let expected = json!({"as_of": whole, "stalled": [], "lacks_hidden_logs": true});
+    assert_eq!(stated(&place, "copy"), expected);
+    back_up("one --log orders").success();
+
+    let restored = place.run_bare("-d restored restore first");
+    assert!(restored.stderr.contains("warning: the copy lacks the logs"), "{}", restored.stderr);
+    restored.success();
+    for dir in ["first", "restored"] {
+        assert_fails(place.run_bare(&format!("-d {dir} promote --yes")), 3, "ACL has hidden");
+        place.run_bare(&format!("-d {dir} promote --yes --accept-loss")).success();
+    }
+
+    back_up("copy --visible-only").success();
+    assert!(time(&place, "copy") > whole);
+    place.run_bare("-d copy promote --yes").success();
+}
+
+#[test]
+fn a_follower_goes_on_while_the_acl_hides_records_and_counts_that_as_stalled() {
+    let place = Place::new();
+    let (_server, [root, user]) = guarded(&place);
+    let follower = Follower::start(&place, &format!(" {user}"));
+    poll_until("the copy has a time", PAUSE, || follower.metric("age_seconds").is_finite());
+    assert!(follower.metric("stalled_logs") < 1.0);
+
+    place.run_with(&format!("append {root}"), b"hidden\n").success();
+    poll_until("it has stalled", PAUSE, || follower.metric("stalled_logs") > 0.0);
+    place.run_with(&format!("append --topic orders {root}"), b"new\n").success();
+    let copied = || place.run_bare("-d copy read --topic orders").stdout;
+    poll_until("it goes on", PAUSE, || copied() == "new\n");
 }
 
 #[test]

@@ -103,21 +103,24 @@ fn only_pruning_removes_what_the_source_has_removed() {
 
 #[test]
 fn a_copy_that_has_lost_its_first_segment_fails_and_still_gets_new_records() {
-    for remedy in ["--prune", "--accept-loss"] {
+    // The second copy also loses its bounds.
+    for (files, remedy) in [("0.", "--prune"), ("0. .index.new", "--accept-loss")] {
         let moving = Move::start(&[]);
         moving.create("orders", &[("segment.bytes", "1024")]);
         for _ in 0..3 {
             moving.fill("orders", 20);
             moving.backup("").success();
         }
-        remove_matching(&dir_of(&moving.destination(), "orders"), "0.");
+        remove_matching(&dir_of(&moving.destination(), "orders"), files);
         let first = moving.copied_offsets("orders")[0];
 
         moving.fill("orders", 1);
-        moving.backup_fails(remedy, 3, "backup_lacks_records");
+        moving.backup_fails("--prune", 3, "backup_lacks_records");
         assert_eq!(moving.copied_offsets("orders"), Vec::from_iter(first..61));
 
-        moving.kafka().delete_records("orders", first).expect("trimmed");
+        if remedy == "--prune" {
+            moving.kafka().delete_records("orders", first).expect("trimmed");
+        }
         moving.backup_fails("", 3, "backup_lacks_records");
         moving.backup(remedy).success();
         moving.backup("").success();

@@ -173,7 +173,7 @@ fn a_gap_still_fails_the_backup_and_could_bring_deleted_keys_back() {
 }
 
 #[test]
-fn a_backup_goes_on_once_all_its_deleted_topics_are_restored() {
+fn a_backup_goes_on_while_its_deleted_topics_are_restored() {
     let scene = Scene::standalone(&[]);
     for topic in ["t", "u"] {
         scene.run(&format!("topics create {topic}")).success();
@@ -184,9 +184,7 @@ fn a_backup_goes_on_once_all_its_deleted_topics_are_restored() {
         scene.run(&format!("topics delete {topic} --yes")).success();
     }
     scene.restore("t").success();
-    // The server could be a new one, onto which the topics are restored one by one.
-    assert_rejected(&scene.run("backup log --prune --output json"), "backup_mismatch");
-    assert_rejected(&scene.run("backup log --log t --output json"), "backup_mismatch");
+    scene.run("backup log").success();
     scene.restore("u").success();
     scene.run("backup log").success();
 }

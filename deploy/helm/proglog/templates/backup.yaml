@@ -54,6 +54,9 @@ spec:
                 {{- if $backup.prune }}
                 - --prune
                 {{- end }}
+                {{- if $backup.visibleOnly }}
+                - --visible-only
+                {{- end }}
                 {{- if $backup.acceptLoss }}
                 - --accept-loss
                 {{- end }}

@@ -89,8 +89,7 @@ impl Warnings {
             return Some("the copy has caught up with its source".to_owned());
         }
         // No pass gets a time from a node's directory, or from a backup that has none, so one warning is enough.
-        let is_timeless =
-            as_of.is_some_and(|it| it.last_pass_us.is_none() && it.stalled.is_empty());
+        let is_timeless = as_of.is_some_and(|it| it.last_pass_us.is_none() && it.n_stalled() == 0);
         let is_due = |last: Duration| !is_timeless && running >= last + WARNING_INTERVAL;
         if age.unwrap_or(running) < OLD_AGE || !self.warned_at.is_none_or(is_due) {
             return None;
@@ -101,7 +100,7 @@ impl Warnings {
         Some(match as_of {
             None => format!("the copy has no time yet, since no pass has finished. {cause}"),
             Some(_) if is_timeless => "the copy has no time, since its source states none".into(),
-            Some(as_of) if as_of.stalled.is_empty() => {
+            Some(as_of) if as_of.n_stalled() == 0 => {
                 format!("the copy is behind: it is {}. {cause}", copy_time::sentence(as_of))
             }
             Some(as_of) => format!("the copy is behind: it is {}", copy_time::sentence(as_of)),

@@ -93,7 +93,7 @@ fn respond(path: &str, time: &SharedTime) -> Response<String> {
         return response;
     }
     let as_of = time.get().unwrap_or_default();
-    let mut response = Response::new(standby_metrics(age(&as_of), as_of.stalled.len()));
+    let mut response = Response::new(standby_metrics(age(&as_of), as_of.n_stalled()));
     let content_type = HeaderValue::from_static(ExpositionFormat::Classic.content_type());
     response.headers_mut().insert(CONTENT_TYPE, content_type);
     response

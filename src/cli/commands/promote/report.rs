@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::copy_time;
 use crate::cli::reporting::output::{print_json, print_table};
-use crate::log::copies::backup::as_of::AsOf;
+use crate::log::copies::backup::as_of::{AsOf, HiddenLogs};
 use crate::log::copies::promotion::{Gaps, Shortfall};
 use crate::log::copies::promotion_plan::{PlannedLog, PromotionPlan};
 use crate::log::{Catalog, LogEntry, LogName, Offset};
@@ -128,6 +128,9 @@ impl Report<'_> {
                 "the backup was made with --log {only}, so it lacks the source's other topics"
             ));
         }
+        if as_of.hidden == HiddenLogs::Unwanted {
+            self.context.warn("the backup was made with --visible-only, so it lacks hidden topics");
+        }
         if let Some(topics) = topics_of(&as_of.excluded) {
             self.context.warn(&format!("the backup has excluded {topics}"));
         }
@@ -206,6 +209,9 @@ impl Report<'_> {
                     time(as_of.last_pass_us)
                 )
             }));
+            if as_of.hidden == HiddenLogs::Missing {
+                losses.push(copy_time::LACKS_HIDDEN.to_owned());
+            }
         }
         losses.extend(shortfalls(short));
         losses

@@ -31,12 +31,29 @@ pub(crate) struct AsOf {
     pub(crate) deleted: BTreeSet<LogName>,
     /// Whether the source has stored users or ACL rules, which no copy gets.
     pub(crate) has_stored_access: bool,
+    pub(crate) hidden: HiddenLogs,
+}
+
+/// Whether the source's ACL has hidden logs from the last pass. The copy doesn't know their names or their number.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum HiddenLogs {
+    #[default]
+    None,
+    /// The pass was to copy only the visible logs.
+    Unwanted,
+    /// The pass was to copy them, too, so they have stalled.
+    Missing,
 }
 
 impl AsOf {
     /// A source that has all its records at this time.
     pub(crate) fn at(time_us: u64) -> AsOf {
         AsOf { time_us: Some(time_us), last_pass_us: Some(time_us), ..AsOf::default() }
+    }
+
+    /// The number of stalled logs. All hidden ones count as one.
+    pub(crate) fn n_stalled(&self) -> usize {
+        self.stalled.len() + usize::from(self.hidden == HiddenLogs::Missing)
     }
 
     pub(crate) fn encode(&self) -> String {
@@ -47,6 +64,11 @@ impl AsOf {
         lines.extend(self.excluded.iter().map(|log| format!("excluded {log}\n")));
         lines.extend(self.only.iter().map(|log| format!("only {log}\n")));
         lines.extend(self.deleted.iter().map(|log| format!("deleted {log}\n")));
+        match self.hidden {
+            HiddenLogs::None => {}
+            HiddenLogs::Unwanted => lines.push("hidden unwanted\n".to_owned()),
+            HiddenLogs::Missing => lines.push("hidden missing\n".to_owned()),
+        }
         lines.push(format!("stored-access {}\n", self.has_stored_access));
 
         let text = lines.concat();
@@ -71,6 +93,8 @@ impl AsOf {
                 "only" => as_of.only = Some(value.parse().ok()?),
                 "deleted" => as_of.deleted.extend([LogName::new(value).ok()?]),
                 "stored-access" => as_of.has_stored_access = value.parse().ok()?,
+                "hidden" if value == "unwanted" => as_of.hidden = HiddenLogs::Unwanted,
+                "hidden" => as_of.hidden = HiddenLogs::Missing,
                 _ => {}
             }
         }

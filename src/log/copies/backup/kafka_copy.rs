@@ -100,6 +100,11 @@ impl KafkaCopy {
         self.copy.lost_end()
     }
 
+    /// Notes that the copy should begin at Kafka's `log_start`, unless its bounds say where it begins.
+    pub(crate) fn note_late_start(&mut self, log_start: Offset) -> Result<(), LogError> {
+        if self.copy.has_bounds() { Ok(()) } else { self.copy.expect_start(log_start) }
+    }
+
     /// See [`LogCopy::accept_lost_start`].
     pub(crate) fn accept_lost_start(&mut self) -> Result<(), LogError> {
         self.copy.accept_lost_start()

@@ -326,12 +326,17 @@ impl LogCopy {
         self.bounds.before_hole.is_some()
     }
 
+    /// Whether the copy has a file that says where it should begin.
+    pub(crate) const fn has_bounds(&self) -> bool {
+        self.bounds.saved.is_some()
+    }
+
     /// Whether [`LogCopy::finish`] would write the bounds.
     pub(crate) fn has_unsaved_bounds(&self) -> bool {
         self.bounds_to_save(self.offsets().end).is_some()
     }
 
-    /// Durably notes that the copy should begin at `first`, because its source has lost the records from there on.
+    /// Durably notes that the copy should begin at `first`, because its source has had the records from there on.
     pub(crate) fn expect_start(&mut self, first: Offset) -> Result<(), LogError> {
         if first >= self.first_expected() {
             return Ok(());

@@ -28,7 +28,8 @@ pub(crate) struct SourceStart {
     /// In a compacted log: where the last gap in the copy begins, or else 0. The missing records may have deleted keys
     /// that the copy has below this offset.
     pub(crate) gap_start: Offset,
-    /// Where the copy began when a run last found that it lacks nothing at its start.
+    /// Where the copy began when a run last found that it lacks nothing at its start, or where its source began then,
+    /// if that is lower.
     begun_at: Offset,
 }
 

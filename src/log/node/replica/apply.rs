@@ -158,6 +158,8 @@ impl Replica {
             }
         }
         state.reshaped_before = entry.index + 1;
+        drop(state);
+        self.folder.note_deleted(&replaced);
         replaced
     }
 

@@ -6,4 +6,4 @@ auth: {tokenSecret: log-tokens, tokenKeys: [new.pub, old.pub], policySecret: log
 networkPolicy:
   clients: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}}]
 test: {tokenSecret: log-test, certificateSecret: log-test-tls}
-backup: {claimName: log-backup, prune: true, acceptLoss: true, tokenSecret: log-backup, certificateSecret: log-backup-tls}
+backup: {claimName: log-backup, prune: true, visibleOnly: true, acceptLoss: true, tokenSecret: log-backup, certificateSecret: log-backup-tls}

@@ -86,5 +86,6 @@ fn retire(slots: &Slots, replaced: &[Arc<Slot>]) -> Result<(), LogError> {
         slot.gate.close(CatalogError::LogReplaced { name: slot.name.to_string() }.into());
         deletions.push(Change::Delete { name: slot.name.clone(), id: slot.id });
     }
+    slots.directory.logs.note_deletions(&deletions);
     slots.finish(&deletions)
 }
