@@ -7,10 +7,12 @@
 //! - `free_names`, `replace`: the runs for topics whose names are free, and for those that exist
 //! - `plan`, `transfer`: what both settle with the server, and how they send records
 //! - `newer`, `placement`: a topic that was created again, and where its records go
+//! - `doubles`: the records that an earlier restore has put into such a topic
 //! - `uncopied`: the live records that a deletion would lose
 //! - `server`, `directory`, `options`: what the caller supplies
 
 mod directory;
+mod doubles;
 mod error;
 mod free_names;
 mod newer;

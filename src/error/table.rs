@@ -535,6 +535,9 @@ stable_codes! {
     /// The live topic has records that no copy has, so deleting it would lose them. Restore with `--replace`, or back
     /// it up again.
     UncopiedRecords = row("uncopied_records", Precondition),
+    /// The directory is a backup or a restored copy, so nothing may serve it or append to it. Run `promote` on a
+    /// restored copy. Restore a backup into a new directory first, unless it is to take over.
+    UnpromotedCopy = row("unpromoted_copy", Precondition),
     /// Kafka has a group that proglog can't store. The message says why.
     UnstorableGroup = row("unstorable_group", Precondition),
     /// Kafka has a record that proglog can't store unchanged, so the copy of its partition stops there. The message

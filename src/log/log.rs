@@ -116,7 +116,7 @@ pub struct Log {
     missing_start: Mutex<Range<Offset>>,
     /// Whether a server keeps the log's producer table in memory, and so is the only one to write its file.
     has_producer_table: AtomicBool,
-    /// Whether the next append has to look for the time of a copy, to remove it.
+    /// Whether the next append has to look for the mark of a copy.
     may_have_copy_time: AtomicBool,
     recovery: Recovery,
     tailing_readers: Arc<TailingReaders>,
@@ -133,15 +133,17 @@ impl Log {
     ///
     /// Applies backpressure: blocks while more than [`LogConfig::max_waiting_bytes`] are waiting.
     ///
-    /// The first append to a restored copy removes the time up to which that copy was current.
+    /// A backup takes no appends until it is promoted. The first append to a restored copy removes its mark, and leaves
+    /// no gap: promote the copy first if readers may know offsets that it lacks.
     ///
     /// # Errors
     /// - `OffsetMismatch`, `RecordTooLarge`, `BatchTooLarge`, `ReservedType`, `EmptyBatch`,
-    ///   `Damaged`, `Closed`: nothing was appended.
+    ///   `Damaged`, `UnpromotedCopy`, `Closed`: nothing was appended.
     /// - `DiskFull`, `Io`: the log may later hold all of the batch or none. It rejects all further appends with
     ///   `Failed` until it's opened again, or resumed after a full disk ([`Log::resume`]). If there was no space for
     ///   index entries, nothing was appended, and further appends are tried.
     pub fn append(&self, batch: &Append<'_>) -> Result<Appended, LogError> {
+        self.reject_backup()?;
         let result = self.group_commit.append(batch);
         self.tailing_readers.wake_all();
         result.inspect(|_| self.remove_copy_time())
@@ -153,6 +155,17 @@ impl Log {
     /// The errors of [`Log::append`].
     pub fn append_value(&self, value: impl AsRef<[u8]>) -> Result<Offset, LogError> {
         Ok(self.append(&Append::new(&[NewRecord::new(value.as_ref())]))?.first_offset)
+    }
+
+    /// Keeps the first append out of a backup.
+    fn reject_backup(&self) -> Result<(), LogError> {
+        if !self.may_have_copy_time.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        match LogsFolder::of(&self.dir.root()).check_promoted() {
+            Err(LogError::UnpromotedCopy { is_backup: false, .. }) => Ok(()),
+            checked => checked,
+        }
     }
 
     /// Removes the time from a copy that has got its first own records, since its backups would inherit that time.
@@ -172,6 +185,9 @@ impl Log {
     /// Appends independent batches with one write and one sync. Returns one result for each, in
     /// order, with the errors of [`Log::append`].
     pub(crate) fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
+        if let Err(error) = self.reject_backup() {
+            return batches.iter().map(|_| Err(error.clone())).collect();
+        }
         let results = self.group_commit.append_group(batches);
         self.tailing_readers.wake_all();
         if results.iter().any(Result::is_ok) {

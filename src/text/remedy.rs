@@ -64,6 +64,6 @@ fn restore_all(last_backup: &str) -> String {
     format!(
         "{last_backup}. If that backup then has these records, none is lost, even if the run reports this damage: \
          `proglog -d NEW_DIR restore DEST` restores all logs into an empty directory (for a bucket, give its URL, and \
-         add --take-over --yes)"
+         add --take-over --yes), and `proglog -d NEW_DIR promote` shows the last step before it can be served"
     )
 }

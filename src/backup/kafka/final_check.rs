@@ -7,7 +7,7 @@ use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::session::Session;
 use crate::log::GroupChange;
-use crate::text::words::named;
+use crate::text::words::{named, quoted};
 
 /// The topic of a schema registry, whose records the copy needs although its name is like a provider's.
 const SCHEMAS: &str = "_schemas";
@@ -53,11 +53,18 @@ pub(crate) fn note_left_out(session: &Session<'_>) -> Result<(), BackupError> {
         catalog.logs().filter(|log| !log.name.is_default() && !session.options.selects(&log.name));
     let names = BTreeSet::from_iter(left_out.map(|log| log.name.topic()));
     if let Some(topics) = named("topic", &Vec::from_iter(names)) {
-        session
-            .observer
-            .note(&format!("{topics}: left out of this run, so the copy may be out of date"));
+        session.observer.note(&format!(
+            "{topics}: left out of this run, so the copy may be out of date. To serve it all the same, run \
+             `proglog -d {} promote --yes --skip-offsets 0`",
+            quoted(session.path.as_os_str())
+        ));
     }
     Ok(())
+}
+
+/// Stores that the run's topics have passed the check, so that they can be served or restored as they are.
+pub(crate) fn store_result(session: &Session<'_>) -> Result<(), BackupError> {
+    session.own(session.backup.finish_kafka_move(&|topic| session.options.selects(topic)))
 }
 
 fn of_topics(comparison: &Comparison) -> Vec<Option<Obstacle>> {

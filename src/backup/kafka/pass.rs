@@ -170,6 +170,7 @@ impl<'a> KafkaPass<'a> {
         let old = OldLogs { session, catalog, saved: &self.saved };
         if !self.has_finished_once {
             old.check_unused()?;
+            session.own(session.backup.begin_kafka_run(&|topic| session.options.selects(topic)))?;
         }
         for topic in std::mem::take(&mut listing.topics) {
             match old.make_way_for(&topic, outcome) {

@@ -24,6 +24,11 @@ impl BackupPass<'_> {
         finished: &[Finished],
         outcome: &Outcome,
     ) -> Result<(), BackupError> {
+        // The time would mark the directory as a copy, and so keep its own server from starting.
+        if outcome.find_mismatch().is_some() && self.backup.is_in_service() {
+            return Ok(());
+        }
+
         let current = finished.iter().filter(|log| log.is_complete).map(|log| &log.entry.name);
         let current = BTreeSet::from_iter(current);
         let failed = outcome.failures.iter().filter_map(BackupError::log);

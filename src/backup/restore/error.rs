@@ -73,6 +73,12 @@ pub(crate) enum RestoreError {
     OtherRecord { log: LogName, offset: Offset },
 
     #[error(
+        "topic {topic} already has records of this copy at other offsets, as after an earlier restore, so they \
+         would be there twice"
+    )]
+    RestoredBefore { topic: LogName },
+
+    #[error(
         "topic {topic} lacks only {} that compaction has removed since the backup, and would remove again",
         counted(*n_records, "record")
     )]

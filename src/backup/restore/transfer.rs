@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use super::directory::SourceDir;
+use super::doubles::Doubles;
 use super::error::RestoreError;
 use super::newer::{Newer, NewerTopic};
 use super::placement::is_of;
@@ -95,7 +96,13 @@ impl<'a> Transfer<'a> {
             for topic in topics {
                 let logs = sources.iter().zip(&mut self.logs);
                 let logs = logs.filter(|(source, _)| is_of(&topic.placement.router.topic, source));
-                destination.append_newer(dir, topic, logs.map(|(_, sent)| sent).collect())?;
+                let (old, logs): (Vec<_>, Vec<_>) =
+                    logs.map(|(source, sent)| (source.clone(), sent)).unzip();
+                let mut doubles = Doubles::default();
+                destination.append_newer(dir, topic, logs, &mut |partition, record| {
+                    doubles.admit(backup, &old, partition, record)?;
+                    topic.placement.place(partition, record.key)
+                })?;
             }
         }
         Ok(())
@@ -198,6 +205,7 @@ impl Destination<'_> {
         dir: SourceDir<'_>,
         topic: &NewerTopic,
         mut logs: Vec<&mut Sent>,
+        place: &mut Place<'_, RestoreError>,
     ) -> Result<(), RestoreError> {
         let mut readers = dir.read(|dir| {
             topic.logs.iter().map(|log| log.open(dir, None)).collect::<Result<Vec<_>, _>>()
@@ -206,7 +214,7 @@ impl Destination<'_> {
             &mut logs,
             &Vec::from_iter(topic.logs.iter().map(SourceLog::offsets)),
             &mut |number, range| readers[number].read(range).map_err(|it| dir.failed(it)),
-            &mut |partition, record| topic.placement.place(partition, record.key),
+            place,
         )?;
         logs[0].tally.n_undecided += readers.iter().map(|it| it.tally.n_undecided).sum::<u64>();
         let n_lost = readers.iter().map(|it| it.tally.n_lost).sum::<u64>();

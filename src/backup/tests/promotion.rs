@@ -7,7 +7,7 @@ use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{BACKUP, is_marked, pass};
 use crate::log::copies::backup::testing::{TestSource, describe};
-use crate::log::copies::promotion::Gaps;
+use crate::log::copies::gap_rule::Gaps;
 use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::{
     CatalogReader, CursorUpdate, LogConfig, LogError, LogName, LogSet, Offset, Verdict,
@@ -15,7 +15,7 @@ use crate::log::{
 
 /// The ends of the default log, `a`, `b`, `in`, and the compacted `kv`. Then the cursors `app` and `level` of `in`.
 const COPIED: ([u64; 5], [u64; 2]) = ([0, 2, 1, 9, 1], [1, 9]);
-const PROMOTED: ([u64; 5], [u64; 2]) = ([0, 1002, 1001, 1009, 1], [1, 1009]);
+const PROMOTED: ([u64; 5], [u64; 2]) = ([1000, 1002, 1001, 1009, 1001], [1, 1009]);
 
 /// A backup with an open transaction, whose process has been killed.
 fn standby() -> MemoryDisk {
@@ -41,13 +41,13 @@ fn promote(disk: &MemoryDisk) -> Result<(), LogError> {
     let plan = match reader.promotion_stage() {
         Some(stage) => reader.stored_plan(stage)?,
         None => {
-            let gaps = Gaps { n_offsets: 1000, added: &[], spared: &[] };
+            let gaps = &Gaps { n_offsets: 1000, ..Gaps::default() };
             let plan = reader.survey(gaps, Some(&lock))?.plan;
             reader.begin_promotion(&plan, &lock)?;
             plan
         }
     };
-    reader.finish_promotion(&plan, 5)
+    reader.finish_promotion(&plan, lock, 5).map(drop)
 }
 
 fn offsets(disk: &MemoryDisk) -> (Vec<u64>, Vec<u64>) {

@@ -23,6 +23,7 @@ use self::topic_spec::TopicSpec;
 use self::wrapped_command::WrappedCommand;
 use super::serve::{self, ServeArgs};
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::copy_time;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::{flush_stderr, stderr};
@@ -147,6 +148,7 @@ fn serve(
     let risk = if syncs { "" } else { "appends aren't synced to disk, and " };
     context.note(&format!("for trials and tests only: {risk}{dir} {fate} at the end"));
     log_dir::check_complete(&context.root)?;
+    copy_time::check_promoted(&context.root)?;
     args.topic.iter().try_for_each(|topic| topic.create(&context.root, &server))?;
 
     // Standard output belongs to the command, unless a program has asked for the addresses as JSON.

@@ -4,12 +4,13 @@ mod report;
 
 use std::io::Write;
 
-use clap::{Args, value_parser};
+use clap::Args;
 
 use self::report::{Occasion, Report};
 use super::backup::make_files_private;
 use super::cluster::hints::start_line;
 use super::cluster::init;
+use crate::cli::parsing::gap_args::GapArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -17,7 +18,7 @@ use crate::cli::reporting::output::quoted;
 use crate::cli::system::{log_dir, unfinished_copy};
 use crate::cluster::{StoppedServer, parse_name};
 use crate::error::StableCode;
-use crate::log::copies::promotion::{Gaps, Survey};
+use crate::log::copies::promotion::Survey;
 use crate::log::copies::promotion_plan::{PromotionPlan, PromotionStage};
 use crate::log::fs::DirLock;
 use crate::log::{CatalogReader, Consent, LogError, LogName, LogReader};
@@ -26,8 +27,9 @@ use crate::text::time::now_us;
 const DETAILS: &str = "\
 A copy lacks the newest records of its source. If new records got their offsets, a consumer that had
 read the lost ones would skip the new ones. So this command ends each partition with a gap, and moves
-the cursors at its end past that gap. Compacted topics and the default log get none. Open transactions
-are aborted, and no `backup` can continue the directory.
+the cursors at its end past that gap. Only _schemas and topics named *-changelog get none. Open
+transactions are aborted, and no `backup` can continue the directory. Until it has run, `serve`,
+`append` and `cluster init` reject a backup or a restored copy.
 
 Without --yes it prints the copy's time and its plan, and exits with 2. That works while `backup
 --follow` runs. If the command is interrupted, run it again: a directory is promoted only once, by its
@@ -43,7 +45,7 @@ Examples:
   proglog -d /var/lib/proglog promote                            show the plan
   proglog -d /var/lib/proglog promote --yes                      for a standalone server
   proglog -d /var/lib/proglog promote --yes --node-name log-d    for the first node of a new cluster
-  proglog -d /var/lib/proglog promote --yes --skip-offsets 0     if the copy lacks nothing";
+  proglog -d /var/lib/proglog promote --yes --skip-offsets 0     for a trial, or if the copy lacks nothing";
 
 /// Make a standby or a restored backup the successor of a lost server or cluster
 #[derive(Args, Clone, Debug)]
@@ -57,21 +59,8 @@ pub(crate) struct PromoteArgs {
     #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
     node_name: Option<String>,
 
-    /// How many offsets each gap has: more than any partition may have lost
-    ///
-    /// The default covers an hour at 2,700 records a second. A larger gap delays Spark, whose maxOffsetsPerTrigger
-    /// counts offsets.
-    #[arg(long, value_name = "N", default_value = "10000000")]
-    #[arg(value_parser = value_parser!(u64).range(..1 << 60))]
-    skip_offsets: u64,
-
-    /// Leave a gap in this compacted topic, too, such as one that Flink reads; repeatable
-    #[arg(long, value_name = "TOPIC", value_delimiter = ',', value_parser = LogName::parse_topic)]
-    gap_in: Vec<LogName>,
-
-    /// Leave no gap in this topic, such as Debezium's schema history; repeatable
-    #[arg(long, value_name = "TOPIC", value_delimiter = ',', value_parser = LogName::parse_topic)]
-    no_gap_in: Vec<LogName>,
+    #[command(flatten)]
+    gaps: GapArgs,
 
     /// Promote the copy although logs have stalled, lack records, or were hidden from its backup
     #[arg(long)]
@@ -121,11 +110,6 @@ pub(crate) fn run(
 }
 
 impl Promoter<'_> {
-    fn gaps(&self) -> Gaps<'_> {
-        let PromoteArgs { skip_offsets, gap_in, no_gap_in, .. } = self.args;
-        Gaps { n_offsets: *skip_offsets, added: gap_in, spared: no_gap_in }
-    }
-
     fn report<'a>(
         &'a self,
         plan: &'a PromotionPlan,
@@ -133,7 +117,8 @@ impl Promoter<'_> {
     ) -> Result<Report<'a>, LogError> {
         let catalog = self.reader.load()?;
         let as_of = self.reader.as_of();
-        Ok(Report { occasion, plan, catalog, as_of, gaps: self.gaps(), context: self.context })
+        let gaps = self.args.gaps.to_gaps(&[]);
+        Ok(Report { occasion, plan, catalog, as_of, gaps, context: self.context })
     }
 
     fn preview(&self, has_writer: bool, out: &mut impl Write) -> anyhow::Result<()> {
@@ -174,8 +159,8 @@ impl Promoter<'_> {
             }
             None => (self.begin(&lock)?, Occasion::Promotion),
         };
-        let finished = self.reader.finish_promotion(&plan, now_us());
-        finished.map_err(|error| self.advise_repeating(&error))?;
+        let finished = self.reader.finish_promotion(&plan, lock, now_us());
+        let lock = finished.map_err(|error| self.advise_repeating(&error))?;
         let report = self.report(&plan, occasion)?;
         report.print(out)?;
         report.warn_of(&report.losses(&[]), true);
@@ -210,24 +195,15 @@ impl Promoter<'_> {
 
     /// Checks the topics of the flags, and makes a plan.
     fn survey(&self, lock: Option<&DirLock>) -> Result<Survey, Failure> {
-        let PromoteArgs { gap_in, no_gap_in, .. } = self.args;
-        if let Some(topic) = gap_in.iter().find(|topic| no_gap_in.contains(topic)) {
-            return Err(Failure::usage(format!("--gap-in and --no-gap-in both name {topic}")));
-        }
-        if gap_in.iter().any(LogName::is_default) {
-            let message =
-                "the default log can't get a gap, because its clients expect dense offsets";
-            return Err(Failure::usage(message));
-        }
-
+        self.args.gaps.check()?;
         let catalog = self.reader.load()?;
         let is_missing = |topic: &&LogName| catalog.logs_of_topic(topic).next().is_none();
-        if let Some(topic) = gap_in.iter().chain(no_gap_in).find(is_missing) {
+        if let Some(topic) = self.args.gaps.topics().find(is_missing) {
             let message = format!("the copy has no topic `{topic}`");
             let failure = Failure::new(StableCode::NoSuchTopic, message);
             return Err(failure.hint("`proglog topics list` shows its topics"));
         }
-        Ok(self.reader.survey(self.gaps(), lock)?)
+        Ok(self.reader.survey(&self.args.gaps.to_gaps(&[]), lock)?)
     }
 
     /// Repairs the logs that lack segments, so that they reach their known ends again.

@@ -30,6 +30,7 @@ const DETAILS: &str = "\
 Copies all logs with their settings and cursors into the directory of --dir, which has to be new or
 empty, and verifies every record. Until the copy has finished, `verify` reports it and `serve` rejects
 it; the same command continues it. Transactions that were open at the time of the backup are aborted.
+The copy can be read at once, but `serve` and `append` need `proglog promote` first.
 Without BACKUP it changes nothing, and exits with 2. `proglog topics restore` brings single topics
 back into a running server. Records that come from a bucket are all stored compressed.
 
@@ -37,7 +38,7 @@ Examples:
   proglog -d /var/lib/proglog restore /backup/proglog
   proglog -d drill restore s3://backups/proglog --at -2h --log orders
   proglog -d /var/lib/proglog restore s3://backups/proglog --take-over --yes
-  proglog restore                                       the other ways to use a backup";
+  proglog restore                                       the steps from a backup to a server";
 
 /// Copy a backup into a new or empty directory
 #[derive(Args, Clone, Debug)]
@@ -131,17 +132,16 @@ pub(crate) fn run(
         Err(failure) if args.accept_loss && failure.code == StableCode::LogMissing => {}
         checked => checked.map_err(|failure| failure.about(from))?,
     }
-    note_promotion(context);
-    context.note(&format!(
-        "`proglog -d {} serve` serves it; add your other flags, such as --kafka-addr",
-        quoted(context.root.as_os_str())
-    ));
+    note_next_steps(context, "");
     Ok(Exit::Done)
 }
 
-fn note_promotion(context: &Context) {
+/// Says how the copy gets into service. `flags` are those that its server needs.
+fn note_next_steps(context: &Context, flags: &str) {
+    let advice = copy_time::promote_first(&context.root, false);
+    context.note(&format!("the copy takes no records until it is promoted: {advice}"));
     context.note(&format!(
-        "if this replaces a lost server, run `proglog -d {} promote`, or new records reuse lost offsets",
+        "after that, `proglog -d {} serve{flags}` serves it; add your other flags, such as --kafka-addr",
         quoted(context.root.as_os_str())
     ));
 }
@@ -163,11 +163,11 @@ fn explain(failure: Failure, from: &Path, to: &Path) -> Failure {
 
 /// A failure, so that no script takes the advice for a restore.
 fn advice() -> Failure {
-    Failure::usage("nothing was restored: name a backup, or use it as it is, since it is an ordinary directory").hint(
+    Failure::usage("nothing was restored: name a backup").hint(
         "stop the `backup` that writes to it, then\
          \n  proglog -d BACKUP verify --all  # check it\
-         \n  proglog -d BACKUP serve  # serve it in place\
-         \n  proglog -d DIR restore BACKUP && proglog -d DIR serve  # or serve a copy\
-         \n  proglog -d DIR cluster init --node-name a  # or make the copy a cluster",
+         \n  proglog -d DIR restore BACKUP  # copy it\
+         \n  proglog -d DIR promote --yes && proglog -d DIR serve  # serve the copy\
+         \n  proglog -d DIR promote --yes --node-name a  # or make the copy a cluster",
     )
 }

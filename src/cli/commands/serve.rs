@@ -51,6 +51,7 @@ use self::probe_port::ProbePort;
 use self::service_manager::Notifier;
 use self::serving::Serving;
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::copy_time;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::reporting::logging::LIFECYCLE;
@@ -131,6 +132,7 @@ fn start(
 
     log_dir::check_complete(&context.dir)?;
     unfinished_copy::check_all(&context.dir)?;
+    copy_time::check_promoted(&context.dir)?;
 
     let notifier = if embedding.is_some() { Notifier::default() } else { Notifier::from_env() };
     let n_waiting =

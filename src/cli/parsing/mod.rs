@@ -31,6 +31,8 @@ pub(super) mod usage_error;
 #[cfg(feature = "program")]
 pub(super) mod admin_args;
 #[cfg(feature = "program")]
+pub(super) mod gap_args;
+#[cfg(feature = "program")]
 pub(super) mod server_args;
 #[cfg(feature = "program")]
 pub(super) mod server_hints;

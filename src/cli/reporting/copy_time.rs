@@ -1,12 +1,13 @@
-//! Says how current a copy is: its time, and the logs that have stalled.
+//! Says how current a copy is, and keeps writers from it until it is promoted.
 
 use std::path::Path;
 
 use serde::Serialize;
 
 use super::context::Context;
-use crate::log::CatalogReader;
+use super::output::quoted;
 use crate::log::copies::backup::as_of::{AsOf, HiddenLogs};
+use crate::log::{CatalogReader, LogError};
 use crate::text::time::{display_time, now_us};
 use crate::text::words::{counted, named_up_to};
 
@@ -95,20 +96,50 @@ pub(crate) fn note(context: &Context) {
     }
 }
 
-/// Removes the time from a copy that has got a writer of its own, and returns the sentence that says so.
-pub(crate) fn remove(dir: &Path) -> Option<String> {
+/// Fails for a backup or a restored copy that nobody has promoted. Other problems are left to whoever opens it.
+pub(crate) fn check_promoted(dir: &Path) -> Result<(), LogError> {
+    CatalogReader::open(dir).map_or(Ok(()), |reader| reader.check_promoted())
+}
+
+/// What to do with a copy before it gets a writer.
+pub(crate) fn promote_first(dir: &Path, is_backup: bool) -> String {
+    let name = quoted(dir.as_os_str());
+    let promote = format!("proglog -d {name} promote --yes");
+    if !is_backup {
+        return format!(
+            "if it replaces a lost server or log, run `{promote}`, which leaves a gap for the lost offsets. For a move \
+             or a trial, run `{promote} --skip-offsets 0`"
+        );
+    }
+    let advice = format!(
+        "restore it into a new directory first, with `proglog -d NEW_DIR restore {name}`. Only for a takeover, \
+         `{promote}` promotes it in place, which ends the backup"
+    );
+    if CatalogReader::open(dir).is_ok_and(|reader| reader.is_of_kafka()) {
+        return format!(
+            "to finish the move, run `backup --kafka` with --final, for all topics of the copy. For a trial, {advice}"
+        );
+    }
+    advice
+}
+
+/// Removes the mark from a copy that has got a writer of its own, and returns the sentence that says so. The caller
+/// holds the directory's lock, for which it may have waited while a backup marked the directory.
+pub(crate) fn remove(dir: &Path) -> Result<Option<String>, LogError> {
+    check_promoted(dir)?;
     match CatalogReader::open(dir).and_then(|reader| reader.take_as_of()) {
-        Ok(as_of) => Some(format!("this directory was a copy {}", sentence(&as_of?))),
+        Ok(as_of) => Ok(as_of.map(|it| format!("this directory was a copy {}", sentence(&it)))),
         Err(error) => {
             tracing::warn!("backups of this directory will seem older than they are: {error}");
-            None
+            Ok(None)
         }
     }
 }
 
 /// Like [`remove`], and prints that sentence.
-pub(crate) fn note_removal(context: &Context) {
-    if let Some(sentence) = remove(&context.root) {
+pub(crate) fn note_removal(context: &Context) -> Result<(), LogError> {
+    if let Some(sentence) = remove(&context.root)? {
         context.note(&sentence);
     }
+    Ok(())
 }

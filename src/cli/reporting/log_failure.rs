@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
+use super::copy_time::promote_first;
 use super::failure::Failure;
 use super::node_advice;
 use super::suggestions::fill_name;
@@ -121,6 +122,7 @@ fn hint(error: &LogError) -> Option<String> {
             "append and truncate through the cluster, with --server HOST:PORT; a running node mends its own \
              records, and `proglog verify` says what to do about other damage"
         }
+        LogError::UnpromotedCopy { dir, is_backup } => return Some(promote_first(dir, *is_backup)),
         LogError::NodeDamaged { dir, .. } => return Some(node_advice::for_records(dir)),
         // The file lies in the folder `raft`, of the node or of its WAL.
         LogError::MemberDamaged { path, .. } => {
@@ -205,6 +207,7 @@ fn fields(error: &LogError) -> Map<String, Value> {
         }
         LogError::InUse { dir }
         | LogError::ClusterMember { dir }
+        | LogError::UnpromotedCopy { dir, .. }
         | LogError::NodeDamaged { dir, .. }
         | LogError::NoSuchLog { dir }
         | LogError::NoSuchSegment { dir, .. }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::cluster::Node;
+use crate::log::copies::gap_rule::Gaps;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{CatalogReader, LogError, LogName, Offset};
@@ -27,7 +28,8 @@ impl TopicRestore {
         topic: &LogName,
         n_skipped: u64,
     ) -> Result<TopicRestore, ServiceError> {
-        let alterations = Alterations { n_skipped, ..Alterations::default() };
+        let gaps = Gaps { n_offsets: n_skipped, ..Gaps::default() };
+        let alterations = Alterations { gaps, ..Alterations::default() };
         let mut sources = Vec::new();
         for entry in dir.load()?.topic(topic).map_err(LogError::from)? {
             sources.push(SourceLog::new(

@@ -3,10 +3,12 @@
 use std::io::ErrorKind;
 
 use super::folder::LogsFolder;
+use crate::log::base::format::item::FileKind;
+use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
 use crate::log::base::types::LogError;
 
-/// The file in which a copy states its time.
+/// The only mark of a copy, in which it also states its time. `backup-id` is none: a backup that was served keeps it.
 pub(in crate::log) const AS_OF_FILE: &str = "as-of";
 
 /// An empty file, which tells a backup that has got a writer of its own from one that an older version has made. Neither
@@ -24,18 +26,48 @@ impl LogsFolder {
         may_have(&self.dir, AS_OF_FILE)
     }
 
+    pub(in crate::log) fn is_of_kafka(&self) -> bool {
+        may_have(&self.root, KAFKA_SOURCE_FILE)
+    }
+
+    fn was_backup(&self) -> bool {
+        may_have(&self.root, BACKUP_ID_FILE) || self.is_of_kafka()
+    }
+
     /// Whether `backup` has written the directory, and it hasn't had a writer of its own.
     pub(in crate::log) fn is_unserved_backup(&self) -> bool {
-        (may_have(&self.root, BACKUP_ID_FILE) || may_have(&self.root, KAFKA_SOURCE_FILE))
-            && !may_have(&self.dir, SERVED_FILE)
+        self.was_backup() && !may_have(&self.dir, SERVED_FILE)
+    }
+
+    /// Fails for a copy that has to be promoted before it gets a writer. That writer's retention could remove records
+    /// which only a backup has, and its records could get offsets which the source has given out.
+    pub(in crate::log) fn check_promoted(&self) -> Result<(), LogError> {
+        if !self.has_copy_time()
+            || may_have(&self.dir, FileKind::Promoted.name())
+            || RaftDir::reject_member(&self.root).is_err()
+        {
+            return Ok(());
+        }
+        Err(LogError::UnpromotedCopy { dir: self.root.path.clone(), is_backup: self.was_backup() })
+    }
+
+    /// Forgets that a backup has had a writer, once a run continues it.
+    pub(in crate::log) fn forget_served(&self) -> Result<(), LogError> {
+        self.dir.remove_if_there(&self.dir.path.join(SERVED_FILE))
+    }
+
+    /// Removes the mark of a copy durably, if it is there.
+    pub(in crate::log) fn remove_copy_time(&self) -> Result<(), LogError> {
+        if !self.has_copy_time() {
+            return Ok(());
+        }
+        self.dir.remove_if_there(&self.dir.path.join(AS_OF_FILE))?;
+        self.dir.sync()
     }
 
     /// Notes durably that the directory has a writer of its own, if it was a copy.
     pub(in crate::log) fn end_copy(&self) -> Result<(), LogError> {
-        if self.has_copy_time() {
-            self.dir.remove_if_there(&self.dir.path.join(AS_OF_FILE))?;
-            self.dir.sync()?;
-        }
+        self.remove_copy_time()?;
         if self.is_unserved_backup() {
             // A full disk must not stop a server. Without the file, backups of this directory merely have no time.
             let _ = self.replace_file(SERVED_FILE, &[]);

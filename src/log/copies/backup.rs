@@ -35,6 +35,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use self::as_of::AsOf;
 use self::copy_bounds::CopyBounds;
 use self::kept_ids::KeptIds;
 pub(crate) use self::log_copy::LogCopy;
@@ -125,7 +126,7 @@ impl BackupDir {
         if is_empty && is_unused(logs.list()?) {
             default.dir().mark_incomplete()?;
         }
-        Ok(BackupDir {
+        let backup = BackupDir {
             mark: SharedMark::new(default.dir().clone()),
             default,
             logs,
@@ -135,7 +136,12 @@ impl BackupDir {
             has_marked_batches: AtomicBool::new(false),
             compacting: Arc::default(),
             noting: Mutex::default(),
-        })
+        };
+        // Any other directory may be a server's, which a run must not lock out before it has compared the records.
+        if backup.default.dir().is_marked_incomplete() && backup.as_of().is_none() {
+            backup.put_as_of(&AsOf::default())?;
+        }
+        Ok(backup)
     }
 
     /// Leaves the id out of a catalog that is created from now on. A backup needs none, because a restore gets a new

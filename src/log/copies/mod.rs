@@ -3,6 +3,7 @@
 //! - `receiver`: appends the frames of another log to a copy
 //! - `backup`, `settling`: a copy in a directory, and making it writable
 //! - `promotion`, `promotion_plan`: making a copy the successor of its lost source
+//! - `gap_rule`: which logs get a gap in a promotion, or when a deleted topic comes back
 //! - `bucket`: the objects of a copy in a server's bucket
 //! - `restore`: copying topics back into a running server
 
@@ -10,6 +11,7 @@
 pub(crate) mod backup;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) mod bucket;
+pub(crate) mod gap_rule;
 #[cfg(feature = "program")]
 pub(crate) mod promotion;
 pub(crate) mod promotion_plan;

@@ -10,6 +10,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use super::backup::kept_ids::KeptIds;
+use super::gap_rule::Gaps;
 use super::promotion_plan::{PlannedLog, PromotionPlan, has_promoted_file, promoted_path};
 use super::restore::chunk::MAX_END;
 use crate::log::base::system::dir::BACKUP_ID_FILE;
@@ -21,28 +22,6 @@ use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::handles::reader::LogReader;
 use crate::log::log::Log;
 use crate::log::single::opening::inventory::Purpose;
-
-/// Which logs get a gap, and how wide it is.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Gaps<'a> {
-    pub(crate) n_offsets: u64,
-    /// The topics that get a gap although they are compacted.
-    pub(crate) added: &'a [LogName],
-    /// The topics that get none.
-    pub(crate) spared: &'a [LogName],
-}
-
-impl Gaps<'_> {
-    /// The clients of the default log expect dense offsets. And Kafka Streams, which finds its checkpoint within the
-    /// gap of a changelog, would trust a local state that has lost updates.
-    pub(crate) fn n_offsets_after(&self, log: &LogEntry) -> u64 {
-        let is_in = |topics: &[LogName]| topics.iter().any(|topic| topic.covers(&log.name));
-        let has_none = log.name.is_default()
-            || is_in(self.spared)
-            || log.settings.compact && !is_in(self.added);
-        if has_none { 0 } else { self.n_offsets }
-    }
-}
 
 /// A log that lacks segments, with the offsets that are missing.
 pub(crate) type Shortfall = (LogEntry, Vec<Range<Offset>>);
@@ -83,11 +62,7 @@ fn find_shortfall(
 
 impl CatalogReader {
     /// Plans a promotion, and changes nothing. Without the directory's `lock`, this also works while a backup writes.
-    pub(crate) fn survey(
-        &self,
-        gaps: Gaps<'_>,
-        lock: Option<&DirLock>,
-    ) -> Result<Survey, LogError> {
+    pub(crate) fn survey(&self, gaps: &Gaps, lock: Option<&DirLock>) -> Result<Survey, LogError> {
         let is_backup = self.is_backup();
         let mut survey = Survey::default();
         for entry in self.load()?.logs() {
@@ -102,14 +77,10 @@ impl CatalogReader {
             let read_to = entry.cursors().map(|cursor| cursor.offset).max().unwrap_or_default();
             let before_cursor = (is_backup && read_to > copied_to).then_some(copied_to..read_to);
             // The offsets before such a cursor were given out, so the gap covers them, too.
-            let given_to = if before_cursor.is_some() && !entry.name.is_default() {
-                read_to
-            } else {
-                copied_to
-            };
+            let given_to = if before_cursor.is_some() { read_to } else { copied_to };
             survey.short.extend(find_shortfall(entry, &log, before_cursor)?);
 
-            let n_skipped = gaps.n_offsets_after(entry);
+            let n_skipped = gaps.n_offsets_after(&entry.name);
             if n_skipped > MAX_END.since(given_to) {
                 return Err(LogError::NoOffsetsLeft { next: given_to });
             }
@@ -147,19 +118,23 @@ impl CatalogReader {
         plan.save(root, &root.incomplete_path())
     }
 
-    /// Carries out the stored plan, or the rest of it. The caller holds the directory's lock.
+    /// Carries out the stored plan, or the rest of it. Returns the directory's lock.
     pub(crate) fn finish_promotion(
         &self,
         plan: &PromotionPlan,
+        mut lock: DirLock,
         now_us: u64,
-    ) -> Result<(), LogError> {
+    ) -> Result<DirLock, LogError> {
         let folder = &self.file.folder;
         // A killed run may have stored the plan without syncing its name.
         folder.root.sync()?;
 
         if !has_promoted_file(folder) {
             self.settle_backup()?;
+            // The default log takes that lock itself. Meanwhile, the stored plan keeps servers and backups out.
+            drop(lock);
             self.append_gaps(plan)?;
+            lock = self.lock()?;
             self.file.update(|catalog| hand_over(catalog, plan, now_us))?;
             folder.root.remove_if_there(&folder.root.path.join(BACKUP_ID_FILE))?;
             folder.root.sync()?;
@@ -167,7 +142,8 @@ impl CatalogReader {
 
         // A rename from one folder to another might not be atomic, so the plan is written again.
         plan.save(&folder.dir, &promoted_path(folder))?;
-        folder.root.mark_complete()
+        folder.root.mark_complete()?;
+        Ok(lock)
     }
 
     fn append_gaps(&self, plan: &PromotionPlan) -> Result<(), LogError> {

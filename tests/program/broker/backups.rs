@@ -9,7 +9,7 @@ use rustix::process::Signal;
 
 use crate::broker::restarts::start_cluster;
 use crate::broker::support::{GROUP, Guarded, TOPIC, block_on, until};
-use crate::cli::support::RunOutput;
+use crate::cli::support::{RunOutput, promote, unmark};
 use crate::kafka::{Commit, Connection, Member, Transactional, code};
 use crate::servers::{Servers, program};
 
@@ -152,10 +152,11 @@ fn a_backup_continues_from_its_own_restore() {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn whatever_appends_to_a_backup_first_aborts_its_open_transactions() {
+fn whatever_appends_to_an_unmarked_backup_first_aborts_its_open_transactions() {
     let source = Source::start();
     let mut standby = Servers::stopped_standalone(&[]);
     source.back_up(&standby.log_dir(0), "").success();
+    unmark(&standby.log_dir(0));
     start(&mut standby);
     assert_eq!(source.slow.reconnected(&standby.kafka[0]).commit(), Err(code::PRODUCER_FENCED));
     assert_eq!(read(&standby.log_dir(0)), COMMITTED);
@@ -169,6 +170,7 @@ fn whatever_appends_to_a_backup_first_aborts_its_open_transactions() {
 
     let appended = source.path("appended");
     source.back_up(&appended, "").success();
+    unmark(&appended);
     let input = source.path("input");
     std::fs::write(&input, "plain\n").expect("written");
     run_in(&appended, &format!("--log {TOPIC} append {}", input.display())).success();
@@ -176,6 +178,7 @@ fn whatever_appends_to_a_backup_first_aborts_its_open_transactions() {
 
     let node = source.path("node");
     source.back_up(&node, "").success();
+    unmark(&node);
     run_in(&node, "cluster init --node-name a").success();
     assert_eq!(run_in(&node, &format!("--log {TOPIC} read")).success(), "first\n");
     let of_node = source.path("of-node");
@@ -195,6 +198,7 @@ fn a_restored_server_confirms_no_transaction_that_may_be_lost() {
 
     let mut restored = Servers::stopped_standalone(&[]);
     run_in(&restored.log_dir(0), &format!("restore {}", copy.display())).success();
+    promote(restored.log_dir(0));
     start(&mut restored);
     // They stay fenced when new producers have taken the id.
     for _ in 0..3 {

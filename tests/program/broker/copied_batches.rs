@@ -9,6 +9,7 @@ use super::fetcher::{Fetcher, TOPIC, batch_of, create_topic};
 use super::replicated_transactions::{STEADY, purge_wal};
 use super::stored_batches::{batches, lead, run_in};
 use super::support::{Broker, block_on, until, uses_feature};
+use crate::cli::support::promote;
 use crate::kafka::{Batch, Connection};
 use crate::servers::Servers;
 
@@ -61,6 +62,7 @@ fn a_restored_backup_serves_the_producers_bytes_and_recognizes_a_retry() {
 
     let restored = Servers::stopped_standalone(&[]);
     run_in(&restored.log_dir(0), &format!("restore {}", scratch.path().display()));
+    promote(restored.log_dir(0));
     assert_eq!(records_in(&restored.log_dir(0)), records_in(&broker.0.log_dir(0)));
     let restored = block_on(restored.start_first(1));
     assert_served_whole(&restored.kafka[0], &sent);

@@ -14,6 +14,7 @@ use crate::broker::conformance::{describe_cluster, reassign};
 use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{Broker, TOPIC, block_on, until};
 use crate::broker::wire::{Wire, find, message, only, text};
+use crate::cli::support::{promote, unmark};
 use crate::kafka::{Batch, Connection, Record, code};
 use crate::servers::{Servers, own_address, proglog};
 
@@ -140,6 +141,7 @@ pub(crate) fn replace_directory(broker: &mut Broker, fill: impl FnOnce(&str)) {
 pub(crate) fn restore(broker: &mut Broker, backup: &str) {
     replace_directory(broker, |dir| {
         block_on(proglog(&["-d", dir, "restore", backup])).expect("restored");
+        promote(dir);
     });
 }
 
@@ -397,6 +399,8 @@ fn a_backup_has_no_cluster_id() {
     let mut broker = Broker::start();
     let backup = broker.0.log_dir(0).with_extension("backup");
     block_on(broker.0.run(0, &format!("backup {}", backup.display()))).expect("a backup");
+    // A promotion would give it an id.
+    unmark(&backup);
     replace_directory(&mut broker, |dir| fs::rename(&backup, dir).expect("moved"));
     assert_eq!(broker.connect().topics(), [TOPIC]);
     assert_eq!(describe_cluster(&Wire::new(broker.connect(), 0)).0, "proglog");

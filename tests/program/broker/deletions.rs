@@ -303,7 +303,7 @@ fn a_purged_marker_is_a_gap_for_a_backup_only_while_it_has_records_that_are_not_
             undelete(&copy, "--accept-loss").success();
             assert_eq!(undeleted_values(&copy), [lines(0..10), lines(13..15)].concat(), "LOST");
             // No snapshot could copy the old values together with the newer packs.
-            run_in(&copy, "cluster init --node-name a").success();
+            run_in(&copy, "promote --yes --node-name a").success();
             let folder = fs::read_dir(copy.join("logs")).expect("a folder");
             assert!(!folder.flatten().any(|log| log.path().join("0.store").exists()));
             assert_eq!(values_in(&copy), lines(13..15));

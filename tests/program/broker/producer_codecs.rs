@@ -14,6 +14,7 @@ use crate::broker::definitions::{alter, replace_directory, restore};
 use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{Broker, Guarded, TOPIC, block_on, until};
 use crate::broker::wire::Wire;
+use crate::cli::support::promote;
 use crate::kafka::{Batch, Connection, Record, code};
 use crate::servers::{Servers, proglog};
 
@@ -106,7 +107,10 @@ fn a_setting_wins_for_as_long_as_the_topic_has_it() {
 fn a_topic_of_an_older_version_follows_its_producers_only_once_it_is_given_that_value() {
     let mut broker = Broker::start();
     let old = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/named-logs");
-    replace_directory(&mut broker, |dir| drop(run_in(&old, &format!("backup {dir}"))));
+    replace_directory(&mut broker, |dir| {
+        run_in(&old, &format!("backup {dir}"));
+        promote(dir);
+    });
     broker.connect().produce("orders", &batch(LZ4, 1)).expect("stored");
     assert_eq!(shown(&broker.0, 0, "orders"), json!({"type": null, "codec": null}));
     assert_eq!(kafka_type(&broker, "orders"), "uncompressed");
@@ -169,7 +173,7 @@ fn all_partitions_are_compressed_by_the_server_by_backups_and_by_pack() {
 
     run_in(&of_dir, "pack");
     assert_eq!(packs(&of_dir, "t~2").expect("a log").active_bytes, 0);
-    run_in(&of_dir, "cluster init --node-name a");
+    run_in(&of_dir, "promote --yes --node-name a");
     assert!(run_in(&of_dir, "topics describe t").contains("producers use lz4"));
     restore(&mut broker, of_server.to_str().expect("a path"));
     assert!(is_packed(&dir) && learned(&broker.0, 0, TOPIC) == "lz4");

@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::fetcher::{TOPIC, batch_of};
 use super::stored_batches::{files_in, run_in};
 use super::support::{Broker, block_on, until_long_pass, until_tick};
+use crate::cli::support::promote;
 use crate::kafka::{Batch, Connection, EARLIEST, Record};
 use crate::servers::{Servers, program};
 
@@ -140,6 +141,7 @@ fn a_restored_copy_stays_compressed_and_keeps_what_its_source_kept() {
     let dir = broker.0.log_dir(0);
     fs::remove_dir_all(&dir).expect("removed");
     run_in(&dir, &format!("restore {}", backup.path().display()));
+    promote(&dir);
     assert!(stored_bytes(&dir) < 1_000_000, "the copy was EXPANDED");
 
     broker.0.start_one(0);

@@ -1,6 +1,7 @@
 //! `backup` into a directory, from a source that has evicted records.
 
 use super::support::{ALL, LOCAL, Server, TOPIC, assert_fails, exit, lines, printed};
+use crate::cli::support::promote;
 use crate::kafka::{Batch, Record};
 
 #[test]
@@ -75,6 +76,7 @@ fn deleted_records_return_neither_with_an_eviction_nor_with_a_restore() {
     assert_eq!(server.run("--dir drill --log t read").success(), lines(12..15));
     std::fs::remove_dir_all(server.servers.log_dir(0)).expect("removed");
     server.on_directory(&format!("restore {url} --take-over --yes")).success();
+    promote(server.servers.log_dir(0));
     server.start_again();
     assert_eq!(server.on_server("--log t read").success(), lines(12..15));
 }

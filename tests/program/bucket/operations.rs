@@ -2,6 +2,7 @@
 
 use super::support::{ALL, JSON_BODY, Server, assert_fails, command_in, exit, lines, printed};
 use crate::broker::support::{block_on, until_tick, write_private};
+use crate::cli::support::promote;
 use crate::kafka::{Batch, Record};
 use crate::servers::{Servers, proglog};
 use crate::serving::Serving;
@@ -94,7 +95,11 @@ fn a_new_directory_on_a_used_bucket_exits_and_its_hint_brings_the_records_back()
 
     let restored = server.run(command_in(&said));
     assert_eq!(restored.exit, Some(0), "{}", restored.stderr);
-    let serve = command_in(restored.stderr.lines().last().expect("a note"));
+    let [.., promotion, serve] = Vec::from_iter(restored.stderr.lines())[..] else {
+        panic!("no notes")
+    };
+    server.run(command_in(promotion)).success();
+    let serve = command_in(serve);
     let new = Serving::start(&mut server.command(&format!("{serve} {ANY_PORTS}")));
     assert_eq!(server.run(&format!("--log t read --server {}", new.grpc)).success(), lines(ALL));
     server.run(&format!("bucket flush --server {}", new.grpc)).success();
@@ -155,6 +160,7 @@ fn a_takeover_by_a_standby_replaces_the_logs_that_it_has_and_drops_only_the_othe
 
     std::fs::remove_dir_all(server.servers.log_dir(0)).expect("removed");
     server.on_directory("restore standby").success();
+    promote(server.servers.log_dir(0));
     server.start_again();
     let replaced = "replaces that backup's offsets 0 to 4 of t";
     let said = assert_fails(server.on_server("bucket take-over"), exit::USAGE, replaced);

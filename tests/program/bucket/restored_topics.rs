@@ -29,7 +29,7 @@ fn a_far_start_and_a_trailing_gap_survive_eviction_and_the_bucket() {
     assert_eq!(records(server.on_server(read)), expected);
     server.run(&format!("--dir copy restore {} --log t", server.url)).success();
     server.on_server("topics delete t --yes").success();
-    server.on_server("topics restore t --from copy").success();
+    server.on_server("topics restore t --from copy --skip-offsets 0").success();
     assert_eq!(records(server.on_server(read)), expected);
     assert_eq!(server.document("/v1/logs/t")["next_offset"], FAR_START + 120);
     assert_eq!(server.document("/v1/logs/t~1")["next_offset"], 100);

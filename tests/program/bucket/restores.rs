@@ -10,6 +10,7 @@ use super::support::{
     ALL, EVICTED, Server, assert_fails, command_in, documents, exit, lines, printed,
 };
 use crate::broker::support::until;
+use crate::cli::support::promote;
 use crate::kafka::{Transactional, code};
 use crate::s3::Fault;
 
@@ -62,6 +63,7 @@ fn the_advice_for_a_deleted_active_store_saves_its_records_through_the_bucket() 
     // The older records stay in the bucket, so only a server can read them.
     std::fs::remove_dir_all(server.servers.log_dir(0)).expect("removed");
     std::fs::rename(server.path("NEW_DIR"), server.servers.log_dir(0)).expect("moved");
+    promote(server.servers.log_dir(0));
     server.start_again();
     assert_eq!(server.on_server("read --log t").success(), lines(ALL));
 }
@@ -126,6 +128,7 @@ fn a_restore_and_a_takeover_keep_the_transactional_ids_and_fence_their_producers
             ["committed", "aborted"]
         );
     }
+    promote(server.servers.log_dir(0));
     server.start_again();
     for producer in producers {
         assert_eq!(

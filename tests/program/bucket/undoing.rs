@@ -181,7 +181,7 @@ fn a_state_is_too_early_if_the_topic_was_restored_and_deleted_again() {
     let first = save(&server);
     server.on_server("topics delete t --yes").success();
     server.flush();
-    undo(&server, &format!("t --at {first}")).success();
+    undo(&server, &format!("t --at {first} --skip-offsets 0")).success();
     server.append(5..10);
     let second = save(&server);
     server.on_server("topics delete t --yes").success();

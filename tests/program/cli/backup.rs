@@ -10,7 +10,7 @@ use std::time::SystemTime;
 use rustix::process::Signal;
 
 use crate::cli::logs::assert_fails;
-use crate::cli::support::{Place, RunOutput, signal, wait};
+use crate::cli::support::{Place, RunOutput, signal, unmark, wait};
 use crate::serving::Serving;
 
 /// A directory that is changed while no server runs, and backed up directly or through one.
@@ -217,6 +217,7 @@ fn a_restored_log_is_rejected_and_nothing_is_pruned() {
         source.back_up("").success();
         fs::remove_dir_all(source.place.log()).expect("removed");
         source.run("restore older");
+        source.run("promote --yes --skip-offsets 0");
         source.assert_rejected(" --prune", 5, "ends before offsets 2 to 3");
         source.append("orders", 2..5);
         source.assert_rejected(" --accept-loss", 5, "a different record at offset 3");
@@ -237,6 +238,7 @@ fn logs_that_fail_do_not_stop_the_others() {
         source.place.write("line", "another record", 0o600);
         source.run("--log a-gap truncate --before 6");
         source.place.run_with("--log b-mismatch append", b"b").success();
+        unmark(&source.copy());
         source.in_copy("--log b-mismatch append line");
         source.append("c-damage", 20..27);
         source.damage(21);
@@ -451,7 +453,7 @@ fn the_intact_logs_of_a_damaged_node_become_a_new_cluster() {
     let init = source.place.run_bare("-d copy cluster init --node-name a");
     assert_fails(init, 3, "the copy of topic damaged");
     source.in_copy("repair --yes --accept-loss");
-    source.in_copy("cluster init --node-name a");
+    source.in_copy("promote --yes --accept-loss --node-name a");
     assert_eq!(source.in_copy("--log damaged read --format %o"), "0\n1\n");
     assert_eq!(source.in_copy("--log intact read").lines().count(), 7);
 }
@@ -460,7 +462,7 @@ fn the_intact_logs_of_a_damaged_node_become_a_new_cluster() {
 fn a_restore_needs_a_backup_and_an_empty_directory() {
     let source = Source { place: Place::new(), is_served: false };
     let restore = |words: &str| source.place.run_bare(&format!("-d copy restore{words}"));
-    assert_fails(restore(""), 2, "proglog -d BACKUP serve");
+    assert_fails(restore(""), 2, "proglog -d DIR promote --yes");
     assert_fails(restore(" log"), 1, "name the DEST");
     assert_fails(restore(" s3:backups"), 2, "a URL or a remote");
     assert_fails(restore(" log other"), 2, "two directories");
@@ -498,6 +500,7 @@ fn an_unfinished_restore_is_rejected_until_it_is_finished_or_accepted() {
     }
     run("repair --yes --accept-loss").success();
     run("verify --all").success();
+    run("promote --yes --accept-loss").success();
     run("--log orders append").success();
 
     source.run("--log orders repair --yes --accept-loss");

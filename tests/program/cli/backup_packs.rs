@@ -16,7 +16,7 @@ use rustix::process::Signal;
 use crate::cli::backup::{Source, from_both};
 use crate::cli::http::try_call;
 use crate::cli::logs::assert_fails;
-use crate::cli::support::RunOutput;
+use crate::cli::support::{RunOutput, promote};
 use crate::serving::Serving;
 
 fn with_log(source: &Source, work: impl FnOnce(&Log)) {
@@ -345,6 +345,7 @@ fn a_source_that_was_restored_and_compacted_is_a_mismatch() {
             source.back_up(flags).success();
             fs::remove_dir_all(source.place.log()).expect("removed");
             source.run("restore older");
+            promote(source.place.log());
             update(source, new);
             source.run(if new.starts_with("hA") { "pack --retain-deletes 0s" } else { "pack" });
             let before = n_in_copy(source);
@@ -391,6 +392,7 @@ fn a_restored_log_recognizes_the_retry_of_a_compacted_record() {
             assert_eq!(n_in_copy(source), 1);
             fs::remove_dir_all(source.place.log()).expect("removed");
             source.run("restore copy");
+            promote(source.place.log());
             assert_eq!(open_order(source.place.serve())["duplicate"], true, "TWICE");
         });
     }

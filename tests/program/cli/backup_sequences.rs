@@ -11,7 +11,7 @@ use crate::cli::backup_losses::{
     append, copy_tree, dir_of, offsets_in, path, remove, remove_matching, to,
 };
 use crate::cli::logs::assert_fails;
-use crate::cli::support::{Place, RunOutput, signal, wait};
+use crate::cli::support::{Place, RunOutput, promote, signal, wait};
 use crate::servers::Servers;
 
 const BOUNDS_FILE: &str = "18446744073709551615.index.new";
@@ -69,6 +69,7 @@ fn follow_advice(place: &Place, output: &RunOutput) {
 fn restore(place: &Place, backup: &str) {
     remove(&place.log());
     place.run(&format!("restore {backup}")).success();
+    promote(place.log());
 }
 
 #[test]
@@ -80,6 +81,7 @@ fn pruning_keeps_the_logs_that_are_absent_without_a_deletion() {
     let one_topic = |place: &Place| {
         remove(&place.log());
         place.run_bare("-d copy backup log --log t").success();
+        promote(place.log());
     };
     let older_backup = |place: &Place| restore(place, "older");
     let mishaps: [&dyn Fn(&Place); 3] = [&older_catalog, &one_topic, &older_backup];

@@ -39,6 +39,7 @@
 //! - `backup_sequences`: what a backup prunes, and what it reports, after several mishaps
 //! - `standby`: a copy's time, and the warning and the metrics of `backup --follow`
 //! - `promote`: a copy that takes over from its lost source
+//! - `unpromoted`: the writers that a copy rejects until then
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
@@ -76,7 +77,7 @@ mod http;
 mod imported_times;
 mod kafka;
 mod limits;
-mod logs;
+pub(crate) mod logs;
 mod messages;
 mod nonblocking_streams;
 mod notes;
@@ -109,6 +110,7 @@ mod transaction_readers;
 mod transaction_upkeep;
 pub(crate) mod transactions;
 mod truncate;
+mod unpromoted;
 mod users;
 mod wrong_log;
 

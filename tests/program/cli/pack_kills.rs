@@ -13,7 +13,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::cli::http::{call, try_call};
-use crate::cli::support::Place;
+use crate::cli::support::{Place, promote};
 use crate::key_lines::{self, FORMAT};
 use crate::key_updates::{LOG, key_at, value_at};
 use crate::waiting::{poll_until, wait_until};
@@ -216,6 +216,7 @@ impl Run {
         self.finish_backup();
         fs::remove_dir_all(self.place.log()).expect("removed");
         self.place.run("restore older").success();
+        promote(self.place.log());
         fs::remove_dir_all(self.dir("older")).expect("removed");
         self.end = restored_end;
         self.check("log", self.end);

@@ -115,9 +115,10 @@ impl Sites {
         }
     }
 
-    /// Leaves the copy as a promotion does that is killed just before it ends.
+    /// Leaves the copy as a promotion does that is killed just before it ends. The default log gets no gap, so that
+    /// its last segment has records.
     fn promote_halfway(&self) {
-        self.in_copy("promote --yes").success();
+        self.in_copy("promote --yes --no-gap-in @default").success();
         fs::rename(self.path("copy/logs/promoted"), self.path("copy/incomplete")).expect("renamed");
     }
 }
@@ -141,7 +142,7 @@ fn a_promotion_leaves_a_gap_and_moves_only_the_cursors_at_the_end() {
     let told = documents(sites.in_copy("promote --yes --output json"));
     let orders = told.iter().find(|line| line["log"] == "orders").expect("a line");
     assert!(orders["copied_to"] == 3 && orders["next_offset"] == 3 + GAP, "{orders}");
-    assert_eq!(sites.ends(), [1, 3 + GAP, 2, 0]);
+    assert_eq!(sites.ends(), [1 + GAP, 3 + GAP, 2 + GAP, GAP]);
     assert_eq!(newest(), before);
 
     let cursors = documents(sites.in_copy("--log orders cursors list --output json"));
@@ -159,13 +160,17 @@ fn flags_choose_the_topics_with_a_gap_and_its_width() {
     for (flags, exit, words) in [
         ("--gap-in typo", 5, "no topic `typo`"),
         ("--no-gap-in typo", 5, "no topic `typo`"),
-        ("--gap-in @default", 2, "dense offsets"),
         ("--gap-in state --no-gap-in state", 2, "both name state"),
     ] {
         assert_fails(sites.in_copy(&format!("promote --yes {flags}")), exit, words);
     }
-    sites.in_copy("promote --yes --gap-in state --no-gap-in orders --skip-offsets 500").success();
-    assert_eq!(sites.ends(), [1, 3, 502, 500]);
+    for topic in ["_schemas", "x-changelog --partitions 2", "y-changelog"] {
+        sites.place.run(&format!("topics create {topic}")).success();
+    }
+    sites.back_up("").success();
+    let flags = "--gap-in y-changelog --no-gap-in orders,@default --skip-offsets 500";
+    sites.in_copy(&format!("promote --yes {flags}")).success();
+    assert_eq!(sites.ends(), [1, 0, 3, 502, 500, 0, 0, 500]);
 }
 
 #[test]
@@ -200,7 +205,7 @@ fn a_stalled_log_needs_consent_and_an_unfinished_copy_is_rejected() {
 
     sites.in_copy("repair --yes --accept-loss").success();
     assert!(sites.notes("promote --yes --accept-loss").contains("log orders has stalled"));
-    assert_eq!(sites.ends(), [1, 3 + GAP, 2, 0]);
+    assert_eq!(sites.ends(), [1 + GAP, 3 + GAP, 2 + GAP, GAP]);
 }
 
 #[test]
@@ -213,7 +218,7 @@ fn a_copy_that_lacks_a_segment_needs_consent_and_reuses_none_of_its_offsets() {
         assert_fails(sites.in_copy("promote --yes"), 3, &loss);
         assert!(sites.notes("promote --yes --accept-loss").contains(&loss));
         sites.in_copy("promote --yes").success();
-        assert_eq!(sites.ends(), [3, 3 + GAP, 2, 0]);
+        assert_eq!(sites.ends(), [3 + GAP, 3 + GAP, 2 + GAP, GAP]);
         sites.in_copy("verify --all").success();
     }
 }
@@ -229,7 +234,7 @@ fn a_segment_that_is_lost_during_a_promotion_needs_consent_too() {
         assert_fails(sites.in_copy("promote --yes"), 3, &loss);
         assert_fails(sites.in_copy("promote"), 2, &format!("{loss}, so the promotion needs"));
         assert!(sites.notes("promote --yes --accept-loss").contains(&loss));
-        assert_eq!(sites.ends(), [3, 3 + GAP, 2, 0]);
+        assert_eq!(sites.ends(), [3, 3 + GAP, 2 + GAP, GAP]);
         sites.in_copy("verify --all").success();
     }
 }
@@ -250,7 +255,7 @@ fn the_stored_plan_proves_a_lost_end_if_the_bounds_are_outdated_or_missing() {
         let loss = "@default has lost offset 2";
         assert_fails(sites.in_copy("promote --yes"), 3, loss);
         assert!(sites.notes("promote --yes --accept-loss").contains(loss));
-        assert_eq!(sites.ends(), [3, 3 + GAP, 2, 0]);
+        assert_eq!(sites.ends(), [3, 3 + GAP, 2 + GAP, GAP]);
         sites.in_copy("promote --yes").success();
         sites.in_copy("verify --all").success();
     }
@@ -306,7 +311,7 @@ fn a_lost_gap_is_noticed_in_the_last_step_of_a_promotion_even_without_bounds() {
 
     assert_fails(sites.in_copy("promote --yes"), 3, "orders has lost offsets 3 to 9");
     sites.in_copy("promote --yes --accept-loss").success();
-    assert_eq!(sites.ends(), [1, 10, 2, 0]);
+    assert_eq!(sites.ends(), [8, 10, 9, 7]);
 }
 
 #[test]
@@ -340,7 +345,7 @@ fn damage_that_stops_a_promotion_halfway_can_be_repaired() {
         assert_fails(sites.in_copy(words), 3, advice);
     }
     sites.in_copy("promote --yes").success();
-    assert_eq!(sites.ends(), [1, 3 + GAP, 2, 0]);
+    assert_eq!(sites.ends(), [1, 3 + GAP, 2 + GAP, GAP]);
     sites.in_copy("verify --all").success();
 }
 
@@ -353,7 +358,7 @@ fn a_default_log_whose_index_lags_is_promoted_with_all_its_records_and_only_once
 
     sites.in_copy("promote --yes").success();
     sites.in_copy("promote --yes").success();
-    assert_eq!(sites.ends()[0], 3);
+    assert_eq!(sites.ends()[0], 3 + GAP);
 }
 
 #[test]
@@ -388,7 +393,7 @@ fn a_half_promoted_directory_accepts_only_the_rest_of_its_plan() {
         assert_fails(sites.in_copy(words), 3, "run the same `promote` again");
     }
     let notes = sites.notes("promote --yes --skip-offsets 7");
-    assert_eq!(sites.ends(), [1, 3 + GAP, 2, 0], "ANEW");
+    assert_eq!(sites.ends(), [1, 3 + GAP, 2 + GAP, GAP], "ANEW");
     assert!(notes.contains("have no effect"), "{notes}");
     sites.in_copy("verify --all").success();
 }
@@ -405,12 +410,12 @@ fn a_directory_is_promoted_once_and_its_own_copy_again() {
     sites.place.write("line", "new\n", 0o600);
     RunOutput::of(append.output().expect("proglog runs")).success();
     assert_fails(sites.in_copy("promote --yes"), 5, "log orders has changed since");
-    assert_eq!(sites.ends(), [1, 4 + GAP, 2, 0]);
+    assert_eq!(sites.ends(), [1 + GAP, 4 + GAP, 2 + GAP, GAP]);
 
     fs::rename(sites.path("copy"), sites.path("site")).expect("renamed");
     sites.in_copy("restore site").success();
     sites.in_copy("promote --yes").success();
-    assert_eq!(sites.ends(), [1, 4 + 2 * GAP, 2, 0]);
+    assert_eq!(sites.ends(), [1 + 2 * GAP, 4 + 2 * GAP, 2 + 2 * GAP, 2 * GAP]);
 }
 
 #[test]
@@ -447,7 +452,7 @@ fn a_node_is_made_once_and_the_copies_that_were_set_aside_are_kept() {
     for words in ["promote --yes --node-name b", "promote --yes"] {
         assert_fails(sites.in_copy(words), 5, "has become the node a");
     }
-    assert_eq!(sites.ends(), [1, GAP, 2, 0]);
+    assert_eq!(sites.ends(), [1 + GAP, GAP, 2 + GAP, GAP]);
 }
 
 #[test]

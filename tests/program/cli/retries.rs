@@ -9,7 +9,7 @@ use std::thread;
 use rustix::process::Signal;
 
 use crate::cli::http::{call, try_call};
-use crate::cli::support::{Place, RunOutput};
+use crate::cli::support::{Place, RunOutput, promote};
 use crate::serving::Serving;
 use crate::waiting::wait_until;
 
@@ -123,6 +123,7 @@ fn a_key_outlives_a_backup_and_a_restore() {
 
                 std::fs::remove_dir_all(place.log()).expect("removed");
                 place.run("restore copy").success();
+                promote(place.log());
                 let offset = pay(&place.serve_with(SHORT_SCAN), log);
                 assert_eq!(offset, 0, "TWICE in {log}, {command}, served: {is_served}");
             }

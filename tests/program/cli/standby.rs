@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::broker::support::Guarded;
 use crate::cli::logs::assert_fails;
-use crate::cli::support::Place;
+use crate::cli::support::{Place, promote};
 use crate::servers::Servers;
 use crate::waiting::poll_until;
 
@@ -122,6 +122,7 @@ fn a_copy_that_gets_a_writer_loses_its_time_and_its_backups_are_current() {
         let old = time(&place, "own");
         fs::remove_dir_all(place.log()).expect("removed");
         fs::rename(place.log().with_file_name("own"), place.log()).expect("renamed");
+        promote(place.log());
 
         let said = match writer {
             "serve" => place.serve().stop(Signal::TERM).1,
@@ -145,7 +146,7 @@ fn a_copy_has_no_time_unless_its_source_is_known_to_be_current() {
     assert_eq!(stated(&place, "restored"), unknown);
 
     place.run_bare("-d node restore copy").success();
-    let said = place.run_bare("-d node cluster init --node-name a").stderr;
+    let said = place.run_bare("-d node promote --yes --node-name a").stderr;
     assert!(said.contains(&time(&place, "copy")), "{said}");
     assert_eq!(stated(&place, "node"), Value::Null);
     place.run_bare("-d node backup of-node").success();
@@ -228,6 +229,7 @@ fn a_directory_becomes_a_new_node_unless_it_has_stored_something() {
         assert_eq!(place.log().join("logs/catalog").exists(), !flags.is_empty());
         place.run("backup copy").success();
         place.run_bare("-d restored restore copy").success();
+        promote(place.log().with_file_name("restored"));
         for dir in ["log", "restored"] {
             place.run_bare(&format!("-d {dir} {init}")).success();
             assert_eq!(stated(&place, dir), Value::Null);

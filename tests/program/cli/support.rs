@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::time::Duration;
 
@@ -116,6 +116,18 @@ impl RunOutput {
         assert_eq!(self.exit, Some(0), "{}", self.stderr);
         self.stdout
     }
+}
+
+/// Lets a copy have a writer, and leaves no gaps.
+pub(crate) fn promote(dir: impl AsRef<OsStr>) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
+    command.arg("--dir").arg(dir).args(["promote", "--yes", "--skip-offsets=0"]);
+    RunOutput::of(command.output().expect("proglog runs")).success();
+}
+
+/// Makes a backup one of version 0.1.8, which has no mark, and so gets a writer without a promotion.
+pub(crate) fn unmark(dir: &Path) {
+    fs::remove_file(dir.join("logs/as-of")).expect("removed");
 }
 
 pub(crate) fn signal(child: &Child, signal: Signal) {

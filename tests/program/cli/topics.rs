@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::cli::logs::{assert_fails, in_both_modes};
-use crate::cli::support::{Place, RunOutput, wait};
+use crate::cli::support::{Place, RunOutput, promote, wait};
 
 fn append(place: &Place, to: &str, log: &str, lines: &str) {
     place.run_with(&format!("--log {log} append{to}"), lines.as_bytes()).success();
@@ -366,6 +366,7 @@ fn a_tailing_reader_ends_if_a_restored_partition_is_shorter_or_has_regrown() {
         let restored = Place::new();
         fill(&place, "");
         restored.run(&format!("restore {}", place.log().display())).success();
+        promote(restored.log());
         append(&restored, "", "t~1", regrown);
         append(&place, "", "t~1", "f\n");
         let server = place.serve();

@@ -118,6 +118,7 @@ fn a_topic_that_an_acl_hides_is_not_pruned_and_one_that_it_denies_fails() {
     assert_says(error["message"].as_str().expect("a message"), "topic secret can't be read");
     let left_out = source.moving.backup(&format!("--final --exclude secret {as_ann}"));
     assert_says(&left_out.stderr, "topic secret: left out of this run");
+    source.moving.unmark();
     let mut copy = start(&mut source.moving.copy);
     assert_eq!(copy.committed("mailer", "orders", 0).map(|it| it.offset), Ok(1));
 }

@@ -66,7 +66,7 @@ fn a_copy_can_be_restored_and_become_a_cluster() {
     node.peers.truncate(1);
     let dir = format!("--dir {}", node.log_dir(0).display());
     run(&format!("{dir} restore {}", moving.destination().display())).success();
-    run(&format!("{dir} cluster init --node-name a")).success();
+    run(&format!("{dir} promote --yes --skip-offsets 0 --node-name a")).success();
     let mut copy = start(&mut node);
     for topic in topics {
         assert_eq!(consume(&mut copy, topic), consume(&mut moving.kafka(), topic), "{topic}");

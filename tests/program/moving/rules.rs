@@ -5,7 +5,8 @@ use rustix::process::Signal;
 use super::support::{Move, assert_says, bounds, produce, run, start};
 use crate::broker::support::block_on;
 use crate::cli::backup_losses::{dir_of, remove_matching};
-use crate::kafka::{Commit, Member, Record};
+use crate::cli::logs::assert_fails;
+use crate::kafka::{Commit, Connection, Member, Record};
 use crate::servers::Servers;
 
 /// A source with 5 records each in `orders` and `returns`, and a copy of it.
@@ -270,5 +271,54 @@ fn a_partition_that_is_copied_again_is_set_aside_unless_the_run_prunes() {
         let kept = log["set_aside"].as_str().map(|dir| run(&format!("-d {dir} read")).success());
         assert_eq!(kept.as_deref(), is_kept.then_some("copied\n"));
         assert_eq!(moving.in_copy("read --log prices"), "");
+    }
+}
+
+#[test]
+fn only_a_final_run_of_all_topics_lets_the_copy_have_a_writer() {
+    let moving = copied();
+    let append = || run(&format!("--dir {} append", moving.destination().display()));
+    let assert_rejected = || assert_fails(append(), 5, "with --final, for all topics");
+    assert_rejected();
+    assert_says(&moving.backup("--final --log orders").stderr, "promote --yes --skip-offsets 0");
+    assert_rejected();
+
+    // A later run makes it a copy again, even after a writer that has added nothing.
+    for _ in 0..2 {
+        moving.backup("--final").success();
+        append().success();
+        moving.backup("").success();
+        assert_rejected();
+    }
+
+    // A run that finds the directory in use leaves it in service.
+    moving.backup("--final").success();
+    moving.in_copy("topics create own");
+    append().success();
+    moving.backup_fails("", 5, "backup_mismatch");
+    append().success();
+}
+
+#[test]
+fn a_topic_is_restored_without_a_gap_only_after_its_final_run() {
+    let moving = copied();
+    let server = block_on(Servers::standalone(&[]));
+    let on_server = |words: &str| run(&format!("{words} --server {}", server.grpc[0])).success();
+    let restored_ends = || {
+        let from = moving.destination();
+        on_server(&format!("topics restore orders returns --from {}", from.display()));
+        ["orders", "returns"].map(|topic| {
+            let [_, end] = bounds(&mut Connection::to(&server.kafka[0]), topic);
+            on_server(&format!("topics delete {topic} --yes"));
+            end
+        })
+    };
+    for (flags, ends) in [
+        ("--final --log orders", [5, 10_000_005]),
+        ("--final", [5, 5]),
+        ("--log orders", [10_000_005, 5]),
+    ] {
+        moving.backup(flags).success();
+        assert_eq!(restored_ends(), ends, "{flags}");
     }
 }

@@ -106,9 +106,15 @@ impl Move {
         lines.lines().map(|line| line.parse().expect("an offset")).collect()
     }
 
+    /// Removes the mark of a copy, as `--final` would. Many tests need sources that wouldn't pass its check.
+    pub(super) fn unmark(&self) {
+        let _ = std::fs::remove_file(self.destination().join("logs/as-of"));
+    }
+
     /// Verifies DEST, and starts a server on it.
     pub(super) fn serve(&mut self, flags: &[&str]) -> Connection {
         self.in_copy("verify --all");
+        self.unmark();
         self.copy.flags[0] = flags.iter().map(ToString::to_string).collect();
         start(&mut self.copy)
     }

@@ -140,7 +140,9 @@ fn a_running_registry_follows_a_restore_and_gives_a_forgotten_id_back() {
 
     // A producer registers before the operator restores the topic.
     let meanwhile = client.register("meanwhile", &record("c"));
-    run(&format!("topics restore _schemas --from {backup} --replace --skip-offsets 100"));
+    run(&format!(
+        "topics restore _schemas --from {backup} --replace --skip-offsets 100 --gap-in _schemas"
+    ));
     assert_eq!(client.call("GET /subjects"), json!(["early", "meanwhile"]));
     assert_eq!(client.register("meanwhile", &record("c")), meanwhile);
     client.fails(&format!("GET /schemas/ids/{late}"), 40403);

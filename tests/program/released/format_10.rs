@@ -18,6 +18,7 @@ use super::format_5::{assert_cluster_opens, run};
 use super::format_7::{assert_continues, assert_shows};
 use super::server::call;
 use crate::broker::support::uses_feature;
+use crate::cli::support::promote;
 
 const RESPONSES: &str = "0.1.8/standalone.json";
 
@@ -61,6 +62,7 @@ fn a_backup_is_restored_whole() {
     assert_eq!(verify(backup.path()), Some(0));
     let dir = tempfile::tempdir().expect("a directory");
     run(proglog(dir.path(), "restore").arg(backup.path()));
+    promote(dir.path());
     assert_continues(serve(dir.path(), ""), dir.path(), RESPONSES);
 }
 

@@ -18,6 +18,7 @@ use super::directories::{assert_responds_as_released, copy_of, proglog, serve, v
 use super::format_5::{assert_cluster_opens, run};
 use super::format_7::{assert_continues, assert_shows};
 use super::server::call;
+use crate::cli::support::promote;
 use crate::waiting::wait_until;
 
 const RESPONSES: &str = "0.1.9/standalone.json";
@@ -45,6 +46,7 @@ fn a_backup_and_a_standby_keep_their_time_and_are_restored_whole() {
         assert!(info.contains("as of 2027-01-05T21:36:3"), "{name}: {info}");
         let dir = tempfile::tempdir().expect("a directory");
         run(proglog(dir.path(), "restore").arg(copy.path()));
+        promote(dir.path());
         assert_continues(serve(dir.path(), ""), dir.path(), RESPONSES);
     }
 }

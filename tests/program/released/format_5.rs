@@ -21,6 +21,7 @@ use super::directories::{
     NAMES, assert_responds_as_released, copy_of, data, proglog, serve, verify,
 };
 use crate::broker::support::write_private;
+use crate::cli::support::promote;
 use crate::kafka::Transactional;
 use crate::s3::{S3, set_aws_variables};
 use crate::servers::own_address;
@@ -64,6 +65,7 @@ fn a_backup_and_a_copy_of_kafka_are_restored_whole() {
         assert_eq!(verify(backup.path()), Some(0), "{name}");
         let dir = tempfile::tempdir().expect("a directory");
         run(proglog(dir.path(), "restore").arg(backup.path()));
+        promote(dir.path());
         let server = serve(dir.path(), "");
         assert_responds_as_released(&server, &format!("0.1.3/{responses}.json"));
         assert_transactions_continue(server, dir.path());
@@ -117,6 +119,7 @@ pub(super) fn assert_evicted_records_are_kept(version: &str, responses: &str) {
     let assert_restores = || {
         let restored = tempfile::tempdir().expect("a directory");
         run(&mut command(restored.path(), &format!("restore {url}")));
+        promote(restored.path());
         assert_responds_as_released(&serve(restored.path(), ""), responses);
     };
     assert_restores();

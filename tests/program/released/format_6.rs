@@ -16,6 +16,7 @@ use rustix::process::Signal;
 
 use super::directories::{assert_responds_as_released, copy_of, proglog, serve, verify};
 use super::format_5::{assert_cluster_opens, assert_evicted_records_are_kept, run};
+use crate::cli::support::promote;
 use crate::kafka::Transactional;
 
 const RESPONSES: &str = "0.1.4/standalone.json";
@@ -64,6 +65,7 @@ fn a_backup_is_restored_whole() {
     assert_eq!(verify(backup.path()), Some(0));
     let dir = tempfile::tempdir().expect("a directory");
     run(proglog(dir.path(), "restore").arg(backup.path()));
+    promote(dir.path());
     assert_continues(dir.path());
 }
 

@@ -20,6 +20,7 @@ use super::directories::{assert_responds_as_released, copy_of, proglog, serve, u
 use super::format_5::{assert_cluster_opens, assert_evicted_records_are_kept, run};
 use super::server::call;
 use crate::broker::support::uses_feature;
+use crate::cli::support::promote;
 use crate::serving::Serving;
 
 const RESPONSES: &str = "0.1.5/standalone.json";
@@ -65,6 +66,7 @@ fn a_backup_is_restored_whole() {
     assert_eq!(verify(backup.path()), Some(0));
     let dir = tempfile::tempdir().expect("a directory");
     run(proglog(dir.path(), "restore").arg(backup.path()));
+    promote(dir.path());
     assert_continues(serve(dir.path(), ""), dir.path(), RESPONSES);
 }
 

@@ -18,6 +18,7 @@ use super::format_5::{assert_cluster_opens, run};
 use super::format_7::assert_continues;
 use super::server::call;
 use crate::broker::support::uses_feature;
+use crate::cli::support::promote;
 
 const RESPONSES: &str = "0.1.7/standalone.json";
 
@@ -47,6 +48,7 @@ fn a_backup_is_restored_whole() {
         assert_eq!(verify(backup.path()), Some(0), "{folder}");
         let dir = tempfile::tempdir().expect("a directory");
         run(proglog(dir.path(), "restore").arg(backup.path()));
+        promote(dir.path());
         assert_continues(serve(dir.path(), ""), dir.path(), &format!("{folder}/standalone.json"));
     }
 }

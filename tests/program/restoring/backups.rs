@@ -92,6 +92,7 @@ fn a_copy_that_ends_before_its_own_cursor_is_rejected() {
         fs::write(folder.join(file), "").expect("emptied");
     }
     fs::remove_file(folder.join(bounds)).expect("removed");
+    fs::remove_file(logs.join("as-of")).expect("removed");
     let init = original.run_bare("--dir warned cluster init --node-name a");
     assert!(init.stderr.contains("the copy of t is incomplete"), "{}", init.stderr);
 }

@@ -7,6 +7,7 @@
 //! - `dry_runs`, `space`: what a restore checks first, and what it does to spare the disk
 //! - `newer`: `--append-from`
 //! - `replacing`: `--replace` and `--cancel`; `mending`: `--replace` on a damaged topic
+//! - `deleted`: the gap after the records of a deleted topic, and a second undo
 //! - `positions`, `keys`: that a swap lets no group skip records, and no deleted key return
 //! - `backups`: backups that are unfinished, or have more than their source
 //! - `rescue`: reading a directory that has lost records or its catalog
@@ -14,6 +15,7 @@
 //! `support` has the source directory and the servers.
 
 mod backups;
+mod deleted;
 mod dry_runs;
 mod keys;
 mod mending;

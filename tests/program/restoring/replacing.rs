@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::support::{Scene, assert_rejected, document, fill, flip_bit, records};
 use crate::broker::support::{Guarded, block_on, until};
-use crate::cli::support::Place;
+use crate::cli::support::{Place, unmark};
 use crate::kafka::{Commit, Transactional};
 
 /// Appends records to the topic `t`, whose keys and values are a word and a number.
@@ -214,6 +214,7 @@ fn a_backup_that_is_damaged_or_does_not_fit_changes_nothing() {
     flip_bit(&scene.source, "t");
     assert_refused(&scene, "", "corrupt");
     flip_bit(&scene.source, "t");
+    unmark(&scene.source.log());
     fill(&scene.source, "t", 0..1);
     assert_refused(&scene, "", "backup_mismatch");
     append(&scene, "new", 0..2);

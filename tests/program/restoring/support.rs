@@ -55,9 +55,10 @@ impl Scene {
         self.run_at(self.entry, words, "")
     }
 
-    /// Restores from the source, with JSON as the output.
+    /// Restores from the source, with JSON as the output. There are no gaps unless the words ask for them.
     pub(super) fn restore(&self, words: &str) -> RunOutput {
-        self.run(&format!("topics restore --from log --output json {words}"))
+        let gaps = if words.contains("--skip-offsets") { "" } else { " --skip-offsets 0" };
+        self.run(&format!("topics restore --from log --output json{gaps} {words}"))
     }
 
     /// A connection to the leader.

@@ -3,6 +3,7 @@
 use rustix::process::Signal;
 
 use crate::broker::support::{Guarded, block_on, small_uncompressed_batch, until};
+use crate::cli::support::promote;
 use crate::kafka::{Commit, Connection, Member, code};
 use crate::servers::{Servers, proglog};
 
@@ -49,6 +50,7 @@ fn a_group_starts_only_from_the_cursors_of_those_who_may_use_it() {
     run(&server, "root", &format!("backup {}", copy.log_dir(1).display())).expect("a backup");
     let [restored, backup] = [0, 1].map(|number| copy.log_dir(number).display().to_string());
     block_on(proglog(&["--dir", &restored, "restore", &backup])).expect("restored");
+    promote(&restored);
     let copy = block_on(copy.start_first(1));
     assert_eq!(offsets(&mut Connection::to(&copy.kafka[0])), [-1, -1, 0]);
 

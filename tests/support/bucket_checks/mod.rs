@@ -220,8 +220,10 @@ impl Checks {
         Ok(())
     }
 
-    /// Checks the directory that `restore --take-over` has made, and returns the history that continues there.
+    /// Promotes and checks the directory that `restore --take-over` has made, and returns the history that continues
+    /// there.
     pub(crate) fn move_to(&mut self, dir: &Path, workload: &Workload) -> Result<Ledger, String> {
+        self.commands.run(&on_dir(dir), &["promote", "--yes", "--skip-offsets=0"])?;
         let end =
             number(&self.commands.json(&on_dir(dir), &["info", archive::LOG])?, "next_offset");
         if !(self.flushed.1..=self.archive.end()).contains(&end) {

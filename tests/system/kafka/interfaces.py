@@ -46,7 +46,7 @@ def check_nulls_and_times_survive_every_interface() -> None:
         post = f"curl -fsS {HTTP}/v1/logs/http/records -H 'Content-Type: application/x-ndjson' --data-binary @-"
         run(f"proglog logs create http {TO}; {post}", printed)
         run(f"proglog backup copy {TO}")
-    run("rm -r data; mv copy data")
+    run("rm -r data; mv copy data; proglog -d data promote --yes")
     with server():
         for topic in "in", "grpc", "http":
             messages = consume(topic, 2)

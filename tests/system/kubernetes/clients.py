@@ -120,7 +120,7 @@ class Clients:
         records: dict[int, str] = {}
         with self._connect(address) as connection:
             while True:
-                status, page = self._read(connection, len(records), 10000)
+                status, page = self._read(connection, max(records, default=-1) + 1, 10000)
                 assert status == 200, f"{address} responds to a read with {status}"
                 if not page:
                     return records

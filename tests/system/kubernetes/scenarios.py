@@ -320,7 +320,7 @@ class Scenarios:
         run(back_up)
         Path("log.yaml").write_text(f"{values}replicas: 3")
         run("".join(blocks("Uninstall") + blocks("Restore a backup on Kubernetes")))
-        assert "appended 1 record at offset 2" in run("helm test proglog --logs")
+        assert "appended 1 record at offset 10000002" in run("helm test proglog --logs")
         run("".join(blocks("Uninstall")))
         assert "data-proglog-0" not in run("kubectl get pvc")
         run("kubectl config set-context --current --namespace default")

@@ -25,6 +25,7 @@ def check_many_takeovers_lose_nothing() -> None:
         Path("served").unlink()
         shutil.rmtree("data")
         os.rename("next", "data")
+        run("proglog -d data promote --yes --skip-offsets 0")
     run(f"proglog bucket verify {url} && proglog -d drill restore {url}")
     assert run("proglog -d drill --log orders read") == orders.lines, "the bucket has LOST records"
 

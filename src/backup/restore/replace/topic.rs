@@ -2,7 +2,7 @@
 //!
 //! A live topic either *continues* the backup, as after a truncation, or was created again. In the first case it keeps
 //! its offsets, partitions and settings, and the backup fills the offsets that it lacks. In the second, the backup is
-//! restored as it is, and the live records follow with new offsets.
+//! restored as it is, with a gap, and the live records follow with new offsets.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -13,6 +13,7 @@ use super::merging::{Step, merge_next};
 use super::schemas::SchemaIds;
 use crate::backup::observer::Observer;
 use crate::backup::restore::directory::SourceDir;
+use crate::backup::restore::doubles::Doubles;
 use crate::backup::restore::error::RestoreError;
 use crate::backup::restore::options::Options;
 use crate::backup::restore::placement::Placement;
@@ -34,6 +35,8 @@ pub(crate) struct Topic<'a> {
     pub(crate) sources: Vec<SourceLog>,
     pub(crate) live: Vec<LiveLog<'a>>,
     relation: Relation,
+    /// `None` if the live topic is known to have the backup's records at their own offsets.
+    doubles: Option<Doubles>,
     /// The new logs, once they are staged.
     pub(super) logs: Vec<NewLog>,
     pub(super) schema_ids: SchemaIds,
@@ -75,7 +78,8 @@ impl<'a> Topic<'a> {
     ) -> Result<Topic<'a>, RestoreError> {
         let name = sources[0].entry.name.topic_name();
         let mut live = LiveLog::of_topic(server, &name)?;
-        let relation = if continues(backup, &sources, &mut live)? {
+        let has_history = has_history(backup, &sources, &mut live)?;
+        let relation = if has_history || begins_after(&sources, &live) {
             let entries = Vec::from_iter(live.iter().map(|log| &log.entry));
             let entries = options.alterations.apply_to_live(&entries)?;
             fit_to_live(&mut sources, &live, &entries)?;
@@ -101,6 +105,7 @@ impl<'a> Topic<'a> {
             sources,
             live,
             relation,
+            doubles: (!has_history).then(Doubles::default),
             logs: Vec::new(),
             server_limit: None,
             n_dropped_lost: 0,
@@ -326,10 +331,12 @@ impl<'a> Topic<'a> {
 
     /// The number of offsets that the first pass goes through.
     pub(super) fn n_offsets(&self) -> u64 {
-        let planned = self.logs.iter().map(|log| log.sent.log.offsets.clone());
-        let appended = if self.keeps_offsets() { &[] } else { self.live.as_slice() };
-        let behind = appended.iter().map(|log| log.readable.clone());
-        planned.chain(behind).map(|offsets| offsets.end.since(offsets.start)).sum()
+        let width = |offsets: Range<Offset>| offsets.end.since(offsets.start);
+        if self.keeps_offsets() {
+            return self.logs.iter().map(|log| width(log.sent.log.offsets.clone())).sum();
+        }
+        let behind = self.live.iter().map(|log| log.readable.clone());
+        self.sources.iter().map(SourceLog::offsets).chain(behind).map(width).sum()
     }
 
     /// Takes this topic's logs from those that were staged as they were planned.
@@ -416,6 +423,9 @@ impl<'a> Topic<'a> {
             },
             &mut |partition, record| {
                 n_due += 1;
+                if let Some(doubles) = &mut self.doubles {
+                    doubles.admit(self.backup, &self.sources, partition, record)?;
+                }
                 let partition = placement.place(partition, record.key)?;
                 self.schema_ids.admit(record)?;
                 limits[partition as usize].admit(record).map(|()| partition)
@@ -456,6 +466,9 @@ impl<'a> Topic<'a> {
             }
             let mut n_live = 0;
             for (record, _) in records(&live_frames).take_while(|(it, _)| it.offset < head.end) {
+                if let Some(doubles) = &mut self.doubles {
+                    doubles.admit(self.backup, &self.sources, number as u32, &record)?;
+                }
                 limits.admit(&record)?;
                 self.schema_ids.admit(&record)?;
                 n_live += 1;
@@ -542,17 +555,19 @@ impl<'a> Topic<'a> {
     }
 }
 
+/// Whether the live topic has removed all offsets of the backup, so that no record tells whether it continues that.
+fn begins_after(sources: &[SourceLog], live: &[LiveLog<'_>]) -> bool {
+    live.len() >= sources.len()
+        && sources.iter().zip(live).all(|(source, live)| source.end <= live.found.lowest)
+}
+
 /// Whether the live topic has the backup's history. A topic that was restored before has it under other ids.
-fn continues(
+fn has_history(
     backup: SourceDir<'_>,
     sources: &[SourceLog],
     live: &mut [LiveLog<'_>],
 ) -> Result<bool, RestoreError> {
-    let pairs = || sources.iter().zip(live.iter());
-    if pairs().any(|(source, live)| source.entry.id == live.entry.id)
-        || live.len() >= sources.len()
-            && pairs().all(|(source, live)| source.end <= live.found.lowest)
-    {
+    if sources.iter().zip(live.iter()).any(|(source, live)| source.entry.id == live.entry.id) {
         return Ok(true);
     }
     // The first offset at which both have a record decides. The reads begin small, since there may be many partitions.

@@ -128,7 +128,7 @@ impl RotationArgs {
         let dir = quoted(context.root.as_os_str());
         let hint = match obstacle {
             Obstacle::Backup => {
-                format!("append to a copy of it, which `proglog -d NEW_DIR restore {dir}` makes")
+                format!("append to a copy of it: run `proglog -d NEW_DIR restore {dir}`, and promote that")
             }
             Obstacle::Bucket | Obstacle::Compacted => {
                 "leave its limits to a server, or give the service a directory of its own with --dir".to_owned()

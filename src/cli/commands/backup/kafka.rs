@@ -59,6 +59,8 @@ pub(super) struct KafkaArgs {
     kafka_token_command: Option<String>,
 
     /// The last run of a move from Kafka: fail if a transaction is open, an end moves, or a group has members
+    ///
+    /// If it succeeds for all topics of the copy, a server can start on that copy without `promote`.
     #[arg(long = "final")]
     pub(super) is_final: bool,
 }
@@ -168,6 +170,7 @@ impl KafkaRun {
         if checks_final {
             final_check::note_left_out(&session).map_err(failed)?;
             final_check::check(&comparison).map_err(failed)?;
+            final_check::store_result(&session).map_err(failed)?;
         }
         result.and(printed.map_err(Into::into))
     }

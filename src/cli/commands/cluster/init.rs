@@ -20,7 +20,7 @@ const DETAILS: &str = "\
 Run it once, by hand. Other nodes join as learners with --join, and `proglog cluster add` promotes them to voters.
 
 The directory of a stopped standalone server is converted in place, with all its logs and cursors. Every record is
-read first. There is no way back, so keep a backup.
+read first. There is no way back, so keep a backup. For a restored copy, use `proglog promote --node-name` instead.
 
 Examples:
   proglog -d a cluster init --node-name a
@@ -52,6 +52,7 @@ pub(super) fn run(
     let InitArgs { node_name: name, first_offset } = args;
     log_dir::check_complete(&context.dir)?;
     unfinished_copy::check_all(&context.dir)?;
+    copy_time::check_promoted(&context.dir)?;
     let created = match StoppedServer::create(&context.dir, name, Offset(*first_offset)) {
         Err(LogError::HasRecords { .. }) if *first_offset == 0 => {
             StoppedServer::convert(&context.dir, name)
@@ -59,7 +60,7 @@ pub(super) fn run(
         created => created,
     };
     let created = created.map_err(|error| explain(&error, &context.dir))?;
-    copy_time::note_removal(context);
+    copy_time::note_removal(context)?;
     let cluster = format!("{:016x}", created.membership.cluster);
     let first_offset = created.offsets.start.0;
     if context.is_json() {

@@ -25,7 +25,8 @@ pub(super) fn advice(dir: &Path) -> String {
         "nothing was changed. If another node's directory is intact, recover that one, and keep this one. If this is the \
          last copy, keep it, and make a new cluster of its intact records, which keep their offsets. The repairs \
          accept the loss of all damaged records. {catalog}. After \
-         a crash the newest changes may be missing. SAVED and NEW are new directories:\n  {}",
+         a crash the newest changes may be missing, so new records follow after a gap. SAVED and NEW are new \
+         directories:\n  {}",
         commands(dir, logs).join("\n  ")
     )
 }
@@ -59,7 +60,7 @@ fn commands(dir: &Path, logs: Option<Vec<PathBuf>>) -> Vec<String> {
     commands.push("proglog -d SAVED --log @default repair --yes --accept-loss".to_owned());
     commands.extend(has_named_logs.then(|| REPAIR_NAMED.to_owned()));
     commands.push("proglog -d SAVED backup NEW".to_owned());
-    commands.push("proglog -d NEW cluster init --node-name NAME".to_owned());
+    commands.push("proglog -d NEW promote --yes --accept-loss --node-name NAME".to_owned());
     commands
 }
 

@@ -6,13 +6,15 @@ use std::sync::Arc;
 
 use serde_json::json;
 
+use crate::cli::parsing::gap_args::{advise_on_gaps, advise_on_streams};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::copy_time;
 use crate::cli::reporting::output::{print_json, print_table};
 use crate::log::copies::backup::as_of::{AsOf, HiddenLogs};
-use crate::log::copies::promotion::{Gaps, Shortfall};
+use crate::log::copies::gap_rule::Gaps;
+use crate::log::copies::promotion::Shortfall;
 use crate::log::copies::promotion_plan::{PlannedLog, PromotionPlan};
-use crate::log::{Catalog, LogEntry, LogName, Offset};
+use crate::log::{Catalog, LogName, Offset};
 use crate::text::time::{display_time, format_rfc3339, now_us};
 use crate::text::words::{counted, named_up_to, offset_range};
 
@@ -39,7 +41,7 @@ pub(super) struct Report<'a> {
     pub(super) catalog: Arc<Catalog>,
     pub(super) as_of: Option<AsOf>,
     /// What the flags of this run ask for. A stored plan may differ.
-    pub(super) gaps: Gaps<'a>,
+    pub(super) gaps: Gaps,
     pub(super) context: &'a Context,
 }
 
@@ -83,9 +85,7 @@ impl Report<'_> {
 
         self.note_content(&as_of);
         self.note_gaps(&as_of);
-        self.context.note(
-            "delete the local state of each Kafka Streams application before it starts, or it keeps lost values",
-        );
+        advise_on_streams(self.context);
         if as_of.has_stored_access {
             self.context.warn(
                 "the source's stored users and ACL rules aren't in the copy: once the server runs, restore the rules \
@@ -106,7 +106,7 @@ impl Report<'_> {
                 print_json(out, &document)
             });
         }
-        let is_unused = |log: &PlannedLog| log.name.is_default() && log.copied_to == Offset(0);
+        let is_unused = |log: &PlannedLog| log.name.is_default() && log.next_offset == Offset(0);
         let rows = self.plan.logs.iter().filter(|log| !is_unused(log)).map(|log| {
             [log.name.to_string(), log.copied_to.to_string(), log.next_offset.to_string()]
         });
@@ -145,13 +145,8 @@ impl Report<'_> {
 
     /// Says where new records may get the offsets of lost ones, and what a gap can break.
     fn note_gaps(&self, as_of: &AsOf) {
-        let entries = self.plan.logs.iter().filter_map(|planned| {
-            Some((planned, self.catalog.find(&planned.name, Some(planned.id)).ok()?))
-        });
-        let differs = |(planned, log): (&PlannedLog, &LogEntry)| {
-            planned.n_skipped() != self.gaps.n_offsets_after(log)
-        };
-        if self.occasion == Occasion::Repetition && entries.clone().any(differs) {
+        let differs = |log: &PlannedLog| log.n_skipped() != self.gaps.n_offsets_after(&log.name);
+        if self.occasion == Occasion::Repetition && self.plan.logs.iter().any(differs) {
             self.context.warn("the flags ask for other gaps than the stored plan has, and have no effect. For other gaps, `restore` \
                  this directory into a new one, and promote that");
         }
@@ -175,24 +170,13 @@ impl Report<'_> {
             ));
         }
 
-        let compacted =
-            entries.filter(|(planned, log)| planned.n_skipped() == 0 && log.settings.compact);
-        if let Some(topics) = topics_of(compacted.map(|(planned, _)| &planned.name)) {
+        let spared = self.plan.logs.iter().filter(|log| log.n_skipped() == 0);
+        if let Some(topics) = topics_of(spared.map(|log| &log.name)) {
             self.context.note(&format!(
-                "there is no gap in the compacted {topics}, so new records may reuse lost offsets there"
+                "there is no gap in {topics}, so new records may reuse lost offsets there"
             ));
         }
-        if self.occasion != Occasion::Preview {
-            return self.context.note(
-                "if Debezium's schema history has got a gap, append the record {} to it before Debezium starts",
-            );
-        }
-        self.context.note(
-            "use --no-gap-in for Debezium's schema history, and --gap-in for a compacted topic that Flink reads",
-        );
-        self.context.note(
-            "a copy from before an earlier promotion reuses that one's offsets, unless its gaps are larger",
-        );
+        advise_on_gaps(self.context, self.occasion == Occasion::Preview);
     }
 
     /// The reasons for which the promotion needs `--accept-loss`.

@@ -14,7 +14,7 @@ use crate::cli::parsing::local_time;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_result, quoted};
+use crate::cli::reporting::output::{counted, print_result};
 use crate::cli::reporting::progress;
 use crate::cli::reporting::retention_notes::note_restored_retention;
 use crate::cli::system::blocking_client::runtime;
@@ -127,12 +127,8 @@ impl BucketArgs {
 
         let exit = report(&restore, context, out)?;
         note_restored_retention(context);
-        super::note_promotion(context);
         let flag = if self.take_over { format!(" --bucket {}", bucket.url) } else { String::new() };
-        let dir = quoted(dir.as_os_str());
-        context.note(&format!(
-            "`proglog -d {dir} serve{flag}` serves it; add your other flags, such as --kafka-addr"
-        ));
+        super::note_next_steps(context, &flag);
         Ok(exit)
     }
 }

@@ -94,6 +94,7 @@ impl ClusterOpener {
         let dir = self.config.dir.clone();
         let started = Node::start_on(self.listener, self.config, self.limits, self.parts, metrics);
         let node = started.await.map_err(|error| failed_start(&error, &dir))?;
+        end_copy(&dir)?;
         let packed = node.pack(self.packing);
         packed.map_err(|error| failed("start the thread for packing", &error))?;
         // Retention comes second, since it has to know which logs are compressed.
@@ -101,6 +102,14 @@ impl ClusterOpener {
         retained.map_err(|error| failed("start the thread for retention", &error))?;
         Ok(node)
     }
+}
+
+/// Removes the mark from a copy that this server has opened.
+fn end_copy(dir: &Path) -> Result<(), LogError> {
+    if let Some(sentence) = copy_time::remove(dir)? {
+        tracing::info!(target: LIFECYCLE, "{sentence}");
+    }
+    Ok(())
 }
 
 /// The usual hint for a damaged node is to start it, which has just failed.
@@ -151,9 +160,7 @@ impl LocalOpener {
             }
         }
 
-        if let Some(sentence) = copy_time::remove(&self.dir) {
-            tracing::info!(target: LIFECYCLE, "{sentence}");
-        }
+        end_copy(&self.dir)?;
 
         let dir = self.dir;
         let marks = self.disk.watermarks;

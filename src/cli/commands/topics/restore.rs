@@ -31,14 +31,15 @@ use crate::backup::restore::{
 };
 use crate::cli::commands::restore::removed::{self, Removed};
 use crate::cli::commands::restore::source::Choice;
+use crate::cli::parsing::gap_args::{advise_on_gaps, advise_on_streams};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::log::copies::restore::RestoredLog;
-use crate::log::copies::restore::source::SourceLog;
+use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::{LogEntry, LogError, LogId, LogName, LogSettings};
-use crate::text::words::named;
+use crate::text::words::{counted, named};
 
 pub(super) fn run(
     args: &RestoreArgs,
@@ -112,7 +113,9 @@ impl Command<'_> {
         };
         let dir = LockedDir::open(path, &choice, context)?;
         let backup = dir.source()?;
-        let sources = dir.examine(&args.topics, &options.alterations)?;
+        let gaps = args.gaps.to_gaps(&self.topics_without_loss(backup)?);
+        let alterations = Alterations { gaps, ..options.alterations.clone() };
+        let sources = dir.examine(&args.topics, &alterations)?;
         let newer = newer::open(args, backup, &sources, context)?;
         let newer = match &newer {
             Some((dir, topics)) => Some(Newer { dir: dir.source()?, topics }),
@@ -130,6 +133,37 @@ impl Command<'_> {
             let run = Restore::plan(server, backup, sources, newer, options).map_err(failed)?;
             self.restore(run, &dir, &place, out)
         }
+    }
+
+    /// The topics whose readers can't know any offset that the backup lacks.
+    fn topics_without_loss(&self, backup: SourceDir<'_>) -> Result<Vec<LogName>, Failure> {
+        if self.args.new_name.is_some() {
+            return Ok(self.args.topics.clone());
+        }
+        Ok(Vec::from_iter(backup.read(|dir| dir.final_topics())?))
+    }
+
+    /// Tells of the gaps in the logs of deleted topics.
+    fn note_gaps(&self, backup: SourceDir<'_>, logs: &[&SourceLog]) -> Result<(), Failure> {
+        let Command { args, context, .. } = *self;
+        let without_loss = self.topics_without_loss(backup)?;
+        let gaps = args.gaps.to_gaps(&without_loss);
+        let topics = BTreeSet::from_iter(logs.iter().map(|log| log.entry.name.topic_name()));
+
+        let with_gap = Vec::from_iter(topics.iter().filter(|it| gaps.n_offsets_after(it) > 0));
+        if let Some(topics) = named("topic", &Vec::from_iter(with_gap.iter().map(|it| it.as_str())))
+        {
+            context.note(&format!(
+                "{topics}: a gap of {} follows the backup's records, so that new records don't get the offsets of \
+                 lost ones; --skip-offsets has to exceed what any partition has lost",
+                counted(gaps.n_offsets, "offset")
+            ));
+            advise_on_gaps(context, args.dry_run);
+        }
+        if gaps.n_offsets > 0 && topics.iter().any(|topic| !without_loss.contains(topic)) {
+            advise_on_streams(context);
+        }
+        Ok(())
     }
 
     fn restore(
@@ -171,6 +205,12 @@ impl Command<'_> {
             state_time: self.bucket.map(|(state, _)| state.time()),
         };
         report.print(place, context, out)?;
+        // With --replace, a topic that wasn't deleted would keep its offsets.
+        let is_taken = |log: &&SourceLog| {
+            run.plan.existing_topics().iter().any(|taken| taken == log.entry.name.topic())
+        };
+        let deleted = Vec::from_iter(run.sources.iter().filter(|log| !is_taken(log)));
+        self.note_gaps(dir.source()?, &deleted)?;
         self.advise_flush();
         Ok(())
     }
@@ -211,6 +251,8 @@ impl Command<'_> {
             state_time: self.bucket.map(|(state, _)| state.time()),
         };
         replacement_report::print(&report, &run, &missing, place, context, out)?;
+        let deleted = run.topics.iter().filter(|topic| !topic.keeps_offsets());
+        self.note_gaps(dir.source()?, &Vec::from_iter(deleted.flat_map(|topic| &topic.sources)))?;
         if !run.topics.is_empty() {
             self.advise_flush();
         }
@@ -277,6 +319,11 @@ fn check(args: &RestoreArgs) -> Result<&str, Failure> {
     }
     if BTreeSet::from_iter(&args.topics).len() < args.topics.len() {
         return Err(Failure::usage("a topic is named twice"));
+    }
+    args.gaps.check()?;
+    if let Some(topic) = args.gaps.topics().find(|topic| !args.topics.contains(topic)) {
+        let message = format!("--gap-in or --no-gap-in names {topic}, which isn't restored");
+        return Err(Failure::usage(message).hint("give the name that the topic has in the backup"));
     }
     if args.new_name.is_some() && args.topics.len() > 1 {
         return Err(Failure::usage("--as renames only one topic")

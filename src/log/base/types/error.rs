@@ -255,6 +255,24 @@ pub enum LogError {
         /// The log's directory.
         dir: PathBuf,
     },
+    /// The directory is a backup or a restored copy, which takes no records of its own until it is promoted.
+    #[error(
+        "{} is {}, and hasn't been promoted: {}",
+        dir.display(),
+        if *is_backup { "a backup" } else { "a restored copy" },
+        if *is_backup {
+            "a writer could remove records that only this backup has"
+        } else {
+            "new records could get offsets that its source has given out"
+        }
+    )]
+    #[non_exhaustive]
+    UnpromotedCopy {
+        /// The directory of the copy.
+        dir: PathBuf,
+        /// Whether it is a backup, rather than the result of a restore.
+        is_backup: bool,
+    },
     /// The node keeps its Raft log in a folder of its own, and its directory holds the applied records.
     #[error("this node's Raft log is its WAL, {}", wal.display())]
     #[non_exhaustive]
@@ -456,6 +474,7 @@ impl LogError {
                 StableCode::MemberDamaged
             }
             LogError::ClusterMember { .. } | LogError::Migrated { .. } => StableCode::ClusterMember,
+            LogError::UnpromotedCopy { .. } => StableCode::UnpromotedCopy,
             LogError::NewerFormat { .. } => StableCode::NewerFormat,
             LogError::NotAMember { .. } => StableCode::NotAMember,
             LogError::HasRecords { .. } => StableCode::HasRecords,

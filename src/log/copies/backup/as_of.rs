@@ -1,4 +1,4 @@
-//! The file `logs/as-of`, in which a copy states the time up to which its logs lack no record.
+//! The file `logs/as-of`, which marks a copy from its start, and states the time up to which its logs lack no record.
 //!
 //! Invariants
 //! - The time was read before the source's catalog, and is stored after the copy's. So a crash leaves an older time,
@@ -11,7 +11,7 @@ use super::BackupDir;
 use super::source_starts::read_notes;
 use crate::log::base::format::checksum;
 use crate::log::base::types::{LogError, LogName};
-use crate::log::catalog::AS_OF_FILE;
+use crate::log::catalog::{AS_OF_FILE, LogsFolder};
 use crate::log::handles::catalog_reader::CatalogReader;
 
 /// How current a copy is. The default value knows nothing.
@@ -29,6 +29,8 @@ pub(crate) struct AsOf {
     pub(crate) only: Option<LogName>,
     /// The logs that the source no longer has, and that the copy still has.
     pub(crate) deleted: BTreeSet<LogName>,
+    /// In a copy of Kafka: the topics whose last run had `--final`, and has succeeded.
+    pub(crate) final_topics: BTreeSet<LogName>,
     /// Whether the source has stored users or ACL rules, which no copy gets.
     pub(crate) has_stored_access: bool,
     pub(crate) hidden: HiddenLogs,
@@ -62,6 +64,7 @@ impl AsOf {
         lines.extend(self.last_pass_us.map(|time| format!("last-pass {time}\n")));
         lines.extend(self.stalled.iter().map(|log| format!("stalled {log}\n")));
         lines.extend(self.excluded.iter().map(|log| format!("excluded {log}\n")));
+        lines.extend(self.final_topics.iter().map(|topic| format!("final {topic}\n")));
         lines.extend(self.only.iter().map(|log| format!("only {log}\n")));
         lines.extend(self.deleted.iter().map(|log| format!("deleted {log}\n")));
         match self.hidden {
@@ -90,6 +93,7 @@ impl AsOf {
                 "last-pass" => as_of.last_pass_us = Some(value.parse().ok()?),
                 "stalled" => as_of.stalled.extend([LogName::new(value).ok()?]),
                 "excluded" => as_of.excluded.extend([LogName::new(value).ok()?]),
+                "final" => as_of.final_topics.extend([LogName::new(value).ok()?]),
                 "only" => as_of.only = Some(value.parse().ok()?),
                 "deleted" => as_of.deleted.extend([LogName::new(value).ok()?]),
                 "stored-access" => as_of.has_stored_access = value.parse().ok()?,
@@ -133,6 +137,11 @@ impl CatalogReader {
         self.file.folder.is_unserved_backup()
     }
 
+    /// Fails for a backup or a restored copy that has to be promoted before it gets a writer.
+    pub(crate) fn check_promoted(&self) -> Result<(), LogError> {
+        LogsFolder::of(&self.file.folder.root.root()).check_promoted()
+    }
+
     /// Removes the time from a copy that gets records of its own, since its backups would inherit that time. Returns
     /// what the copy has stated. The caller holds the directory's lock.
     pub(crate) fn take_as_of(&self) -> Result<Option<AsOf>, LogError> {
@@ -145,6 +154,12 @@ impl CatalogReader {
 impl BackupDir {
     pub(crate) fn as_of(&self) -> Option<AsOf> {
         self.logs.catalog().as_of()
+    }
+
+    /// Whether the directory has had a writer of its own since a run has last marked it.
+    pub(crate) fn is_in_service(&self) -> bool {
+        let folder = &self.logs.catalog().file.folder;
+        !folder.has_copy_time() && !folder.is_unserved_backup()
     }
 
     /// Replaces the file atomically and durably. The records and the catalog that it vouches for have to be durable.

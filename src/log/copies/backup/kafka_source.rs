@@ -1,16 +1,18 @@
 //! The file `kafka-source`: which Kafka cluster a backup copies, and how far each copy has come.
 //! `docs/internals/format-kafka-backup.md` specifies its bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use super::BackupDir;
+use super::as_of::AsOf;
 use crate::log::base::format::item::{self, FileKind};
 use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader};
 use crate::log::base::system::dir::KAFKA_SOURCE_FILE;
 use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::{LogError, LogId, Offset};
+use crate::log::base::types::{LogError, LogId, LogName, Offset};
 use crate::log::catalog::codec::repeated;
+use crate::log::handles::catalog_reader::CatalogReader;
 
 /// The content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -75,7 +77,54 @@ fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, Progress), Decode
     Ok((id, Progress { max_end, complete_us, has_reached_end, expires_us }))
 }
 
+impl CatalogReader {
+    pub(crate) fn is_of_kafka(&self) -> bool {
+        self.file.folder.is_of_kafka()
+    }
+
+    /// The topics of which this directory is the final copy from Kafka, and so lacks no record.
+    pub(crate) fn final_topics(&self) -> Result<BTreeSet<LogName>, LogError> {
+        if !self.is_of_kafka() || !self.is_unserved_backup() {
+            return Ok(BTreeSet::new());
+        }
+        match self.as_of() {
+            Some(as_of) => Ok(as_of.final_topics),
+            None => Ok(self.load()?.topic_names()),
+        }
+    }
+}
+
 impl BackupDir {
+    /// Marks the directory as a copy, before a run changes the topics that it `covers`.
+    pub(crate) fn begin_kafka_run(
+        &self,
+        covers: &dyn Fn(&LogName) -> bool,
+    ) -> Result<(), LogError> {
+        let reader = self.logs.catalog();
+        let mut final_topics = reader.final_topics()?;
+        final_topics.retain(|topic| !covers(topic));
+        let as_of = AsOf { final_topics, ..AsOf::default() };
+        if self.as_of().as_ref() != Some(&as_of) {
+            self.put_as_of(&as_of)?;
+        }
+        reader.file.folder.forget_served()
+    }
+
+    /// Notes that the topics which a run `covers` are final. If those are all, the directory ceases to be a copy.
+    pub(crate) fn finish_kafka_move(
+        &self,
+        covers: &dyn Fn(&LogName) -> bool,
+    ) -> Result<(), LogError> {
+        let reader = self.logs.catalog();
+        let topics = reader.load()?.topic_names();
+        if topics.iter().all(covers) {
+            return reader.file.folder.remove_copy_time();
+        }
+        let mut final_topics = reader.final_topics()?;
+        final_topics.extend(topics.into_iter().filter(|topic| covers(topic)));
+        self.put_as_of(&AsOf { final_topics, ..AsOf::default() })
+    }
+
     /// `None` unless this is a backup of Kafka.
     pub(crate) fn kafka_source(&self) -> Result<Option<KafkaSource>, LogError> {
         let dir = self.default.dir();
@@ -93,7 +142,7 @@ impl BackupDir {
             Ok(source) => Ok(Some(source)),
             Err(DecodeError::Newer) => Err(LogError::NewerFormat { path }),
             Err(DecodeError::Damage(reason)) => Err(failed(io::Error::other(format!(
-                "it is damaged ({reason}), so this backup can be served but not continued"
+                "it is damaged ({reason}), so this backup can be restored or promoted, but not continued"
             )))),
         }
     }

@@ -12,6 +12,7 @@ use crate::log::base::format::record::{RecordRef, TYPE_LOST};
 use crate::log::base::types::{CatalogError, LogError, LogName, Offset};
 use crate::log::catalog::{Baseline, Catalog, Change, Cursor, LogEntry, SettingsChange};
 use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::gap_rule::Gaps;
 use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::handles::reader::LogReader;
 use crate::log::single::reading::frames::Frames;
@@ -27,8 +28,8 @@ pub(super) const MAX_CHUNK_BYTES: u64 = 3 << 20;
 pub(crate) struct Alterations {
     pub(crate) new_name: Option<LogName>,
     pub(crate) settings: SettingsChange,
-    /// The number of offsets that stay empty after the end of each log.
-    pub(crate) n_skipped: u64,
+    /// The offsets that stay empty after the end of each log.
+    pub(crate) gaps: Gaps,
 }
 
 /// A log to restore. It keeps no file open.
@@ -92,7 +93,7 @@ impl SourceLog {
             if start < stored_end { start.max(outcomes.complete_from()).min(end) } else { end };
         let restored = RestoredLog {
             entry: alterations.apply(&catalog, entry, end)?,
-            offsets: start..end.plus(alterations.n_skipped),
+            offsets: start..end.plus(alterations.gaps.n_offsets_after(&entry.name)),
             ..RestoredLog::default()
         };
 
@@ -210,7 +211,8 @@ impl Alterations {
             LogEntry::new(new_name.unwrap_or_else(|| log.name.clone()), log.id, log.settings);
         // A cursor beyond the new end would skip new records. One at the old end would be out of range once retention
         // has removed the skipped offsets.
-        let moved = |offset: Offset| if offset < end { offset } else { end.plus(self.n_skipped) };
+        let after_gap = end.plus(self.gaps.n_offsets_after(&log.name));
+        let moved = |offset: Offset| if offset < end { offset } else { after_gap };
         let cursors =
             log.cursors().map(|cursor| Cursor { offset: moved(cursor.offset), ..cursor.clone() });
         Ok(entry.with_definition(log.definition.clone()).with_cursors(cursors))

@@ -203,6 +203,11 @@ impl Life {
     fn move_to_backup(&mut self) -> Result<(), String> {
         self.threads.stop();
         let ledger = self.check_copy(&self.backup_dir())?.ok_or("the backup is incomplete")?;
+        // Only a backup without the mark, as version 0.1.8 makes it, is served without a promotion.
+        let logs = self.backup_dir().join("logs");
+        let unmarked = std::fs::remove_file(logs.join("as-of"));
+        let synced = unmarked.and_then(|()| std::fs::File::open(&logs)?.sync_all());
+        synced.map_err(|error| format!("the mark of the backup: {error}"))?;
         self.program.dir = self.backup_dir();
         self.begin_new_backup();
         self.plan.seed = self.plan.seed.wrapping_add(1);

@@ -9,6 +9,7 @@ use super::bucket::BucketArgs;
 use crate::backup::restore::Options;
 use crate::bucket::BucketUrl;
 use crate::cli::commands::restore::source::parse_id;
+use crate::cli::parsing::gap_args::GapArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::{Setting, age, retained_bytes};
 use crate::log::copies::restore::source::Alterations;
@@ -23,6 +24,11 @@ it again, or run it with --cancel. Transactions that are open in the directory c
 Without --replace, the topics' names have to be free, and their consumers stopped. With it, a live
 topic is swapped for one that has both the backup's records and its own, while its clients run. Its
 appends pause for a moment, and groups that may have missed records go back to the backup's offsets.
+
+A topic that was deleted gets a gap after the backup's records, as with `proglog promote`, so that new
+records don't get the offsets of lost ones. Cursors at the end move past it. _schemas and topics named
+*-changelog get none. With --as, and from a copy of Kafka after --final, there is a gap only if
+--skip-offsets or --gap-in asks for it.
 
 From a bucket, the topics are first downloaded into a private folder in TMPDIR, or else in /var/tmp,
 which is removed at the end. The AWS_* variables need to allow only reading.
@@ -99,11 +105,8 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     pub(super) include_deleted: bool,
 
-    /// Leave this many offsets empty at the end of each partition, for consumers that store their own positions
-    ///
-    /// Cursors that are at the end move past them.
-    #[arg(long, value_name = "N", default_value = "0", value_parser = clap::value_parser!(u64).range(..1 << 60))]
-    skip_offsets: u64,
+    #[command(flatten)]
+    pub(super) gaps: GapArgs,
 
     /// Give the topics this limit of age instead of their own; or `unlimited`, or `default`
     #[arg(long, value_name = "DURATION", allow_negative_numbers = true, value_parser = age)]
@@ -153,7 +156,7 @@ impl RestoreArgs {
         settings[SettingKey::RetainAge] = self.retain_age.map(|setting| setting.0);
         settings[SettingKey::RetainBytes] = self.retain_bytes.map(|setting| setting.0);
         settings[SettingKey::Compact] = self.no_compact.then_some(Some(0));
-        Alterations { new_name: self.new_name.clone(), settings, n_skipped: self.skip_offsets }
+        Alterations { new_name: self.new_name.clone(), settings, ..Alterations::default() }
     }
 
     /// Drops limits that come from a configuration file, since they are a server's.

@@ -15,6 +15,8 @@ use crate::service::ServiceError;
 const STAYS_HIDDEN: &str = "unfinished topics stay hidden until you repeat this command, or run `proglog topics restore --cancel NAME`";
 const MEND_FIRST: &str = "mend that first, or restore the topic under another name with --as NAME";
 const OTHER_HISTORY: &str = "check --from and --server; or restore the backup under another name, with --as NAME in place of --replace";
+const RESTORED_BEFORE: &str = "to look for other records in this copy, restore it beside the topic, with --as NAME \
+                               in place of --replace or --append-from";
 const NO_COMPACTION: &str = "add --no-compact to restore them, and to turn compaction off";
 const KEEP_COMPACTION: &str = "the backup has compacted these offsets, so turn the topic's compaction on and leave out \
                                --no-compact, or restore beside the topic with --as";
@@ -86,6 +88,7 @@ impl From<RestoreError> for Failure {
             RestoreError::ShorterThanBackup { .. } | RestoreError::OtherRecord { .. } => {
                 unmet(StableCode::BackupMismatch).hint(OTHER_HISTORY)
             }
+            RestoreError::RestoredBefore { .. } => unmet(StableCode::BackupMismatch).hint(RESTORED_BEFORE),
             RestoreError::OnlyCompacted { .. } => unmet(StableCode::BackupMismatch).hint(NO_COMPACTION),
             RestoreError::OtherSchema { .. } => unmet(StableCode::BackupMismatch).hint(REGISTER_AGAIN),
             RestoreError::RemovedMarkers { .. } => unmet(StableCode::DeletedKeys).hint(ACCEPT_KEYS),
@@ -108,6 +111,12 @@ impl From<RestoreError> for Failure {
             RestoreError::Unfinished { cause } => explain_unfinished(Failure::from(*cause)),
             RestoreError::Unpublished { cause } => explain_unfinished(Failure::from(*cause))
                 .warn_if_unknown("`proglog topics list` shows whether the topics are restored"),
+            // Repeating the command wouldn't help.
+            RestoreError::GivenUp { cause, is_cancelled: true }
+                if matches!(*cause, RestoreError::RestoredBefore { .. }) =>
+            {
+                Failure::from(*cause)
+            }
             RestoreError::GivenUp { cause, is_cancelled } => {
                 explain_given_up(Failure::from(*cause), is_cancelled)
             }
