@@ -4,10 +4,8 @@ use clap::{Args, value_parser};
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-use crate::log::LogName;
 use crate::log::copies::gap_rule::Gaps;
-
-const DEFAULT_OFFSETS: u64 = 10_000_000;
+use crate::log::{DEFAULT_GAP_OFFSETS, LogName};
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct GapArgs {
@@ -48,7 +46,7 @@ impl GapArgs {
         if self.skip_offsets.is_none() {
             spared.extend(needless.iter().filter(|topic| !self.gap_in.contains(topic)).cloned());
         }
-        let n_offsets = self.skip_offsets.unwrap_or(DEFAULT_OFFSETS);
+        let n_offsets = self.skip_offsets.unwrap_or(DEFAULT_GAP_OFFSETS);
         Gaps { n_offsets, added: self.gap_in.clone(), spared }
     }
 }

@@ -69,10 +69,16 @@ impl Target {
             Target::Server(_) => {
                 let default =
                     self.bounds(&crate::log::LogEntry::default(), crate::log::Offset(0))?;
-                if default.offsets.start < default.append_offset {
+                // Only a log that is as wide as a promotion's gap can have offsets without having records.
+                if (1..crate::log::DEFAULT_GAP_OFFSETS)
+                    .contains(&default.append_offset.since(default.offsets.start))
+                {
                     return Ok(Vec::new());
                 }
                 let logs = self.summaries()?;
+                if logs.iter().any(|log| log.name.is_default() && has_records(log)) {
+                    return Ok(Vec::new());
+                }
                 let filled = logs.iter().filter(|log| has_records(log));
                 Ok(first_topics(filled.map(|log| &log.name), |_| true))
             }
@@ -81,7 +87,7 @@ impl Target {
 }
 
 fn has_records(log: &LogSummary) -> bool {
-    log.lowest < log.append_offset
+    log.gaps.skip(log.lowest) < log.append_offset
 }
 
 /// The topics of the logs that are filled, up to one more than the note names. Internal ones, such as `_schemas`, come

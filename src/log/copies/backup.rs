@@ -162,7 +162,8 @@ impl BackupDir {
     }
 
     pub(crate) fn has_default_records(&self) -> bool {
-        self.default.first_local() < self.default.append_offset()
+        let gaps = self.default.view().segments().gaps();
+        gaps.skip(self.default.first_local()) < self.default.append_offset()
     }
 
     /// Finds a compacted log whose copy has ended too early, and therefore lacks the newest values of some keys.

@@ -13,10 +13,9 @@ use std::sync::Arc;
 use crate::log::base::format::item::{self, FileKind};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{self, Access, StorageFile};
-use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
-
-/// How many offsets a log skips if nobody knows where it has ended. A promotion skips as many by default.
-pub(in crate::log) const DEFAULT_GAP_OFFSETS: u64 = 10_000_000;
+use crate::log::base::types::{
+    CorruptReason, Corruption, DEFAULT_GAP_OFFSETS, LogError, Offset, Position,
+};
 
 const KIND: FileKind = FileKind::Bounds;
 

@@ -8,8 +8,9 @@
 use std::sync::Arc;
 
 use crate::log::base::system::fs::StorageFile;
+use crate::log::base::types::DEFAULT_GAP_OFFSETS;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::single::bounds::{Bounds, DEFAULT_GAP_OFFSETS, WriterProgress};
+use crate::log::single::bounds::{Bounds, WriterProgress};
 use crate::log::single::writing::writer::Writer;
 
 /// The writer saves its progress again after this many offsets, so that a gap covers a lost segment of any size.
