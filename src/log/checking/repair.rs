@@ -223,7 +223,7 @@ fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, 
     let examined = checks.into_iter().map(|check| check.examined).collect();
     let mut planned = recover::make_plan(dir, examined);
     let bounds = Bounds::load(dir)?;
-    ExpectedEnd { bounds, purpose: Purpose::Repair }.check(dir, &mut planned)?;
+    ExpectedEnd { bounds, purpose: Purpose::Check }.check(dir, &mut planned)?;
     let mut watch = OutcomeWatch::new(dir, catalog);
     unrepairable.extend(revived_keys::findings(dir, &planned.kept, &mut watch, None)?);
 

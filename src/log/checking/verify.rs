@@ -141,7 +141,7 @@ pub(in crate::log) fn verify_in(
         Some(_) => None,
         None => find_lost_start(&dir, lowest_offset, watch.deleted_to()?)?,
     };
-    let inventory = Inventory::take(&dir, lost_start, &planned.recovery, planned.stored_end());
+    let inventory = Inventory::take(&dir, lost_start, &planned.recovery);
     findings.extend(inventory.damage(Purpose::Check).map(damage));
     if let Some(lost_end) = findings.last_mut().filter(|_| planned.is_end_unknown) {
         lost_end.message += ". The log wasn't closed, so later records may be missing, too";

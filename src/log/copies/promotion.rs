@@ -46,7 +46,7 @@ fn find_shortfall(
     lost_end: Option<Range<Offset>>,
 ) -> Result<Option<Shortfall>, LogError> {
     let mut missing = Vec::new();
-    for damage in log.inventory()?.damage(Purpose::Promote) {
+    for damage in log.inventory()?.damage(Purpose::Check) {
         let CorruptReason::Missing { next } = damage.reason else {
             return Err(damage.clone().into());
         };

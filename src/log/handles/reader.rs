@@ -177,7 +177,7 @@ impl LogReader {
 
     /// What was missing or damaged at the last refresh.
     pub(crate) fn inventory(&self) -> Result<Inventory, LogError> {
-        Ok(Inventory::take(&self.dir, self.lost_start()?, &self.recovery(), self.view.stored_end()))
+        Ok(Inventory::take(&self.dir, self.lost_start()?, &self.recovery()))
     }
 
     /// Like [`LogReader::recovery`], with all the damage that a check has to report.

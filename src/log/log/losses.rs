@@ -1,4 +1,4 @@
-//! What an open log does about lost segments, as [`Purpose::policy`] says.
+//! What an open log does about lost segments, as [`Purpose::tolerates`] says.
 //!
 //! A log that has lost its end is damaged. One that has lost its start works as before. That loss is reported until the
 //! log is truncated up to its oldest segment or further.
@@ -13,7 +13,7 @@ use crate::log::catalog::LogsFolder;
 use crate::log::log::Log;
 use crate::log::single::bounds::{Bounds, create_empty_segment};
 use crate::log::single::opening::inventory::{
-    self, Inventory, LossPlace, LossPolicy, Purpose, advice_on_deleted_segments,
+    self, Inventory, LossKind, Purpose, advice_on_deleted_segments,
 };
 
 impl Log {
@@ -24,7 +24,7 @@ impl Log {
         purpose: Purpose,
         initial_offset: Offset,
     ) -> Result<bool, LogError> {
-        if purpose.policy(LossPlace::Everything) != LossPolicy::Warn {
+        if !purpose.tolerates(LossKind::AllSegments) {
             return Ok(false);
         }
         let Some(bounds) = Bounds::load(dir)? else { return Ok(false) };
@@ -112,7 +112,7 @@ impl Log {
 
     /// What was missing or damaged when the log was opened, without a lost start that has been accepted since.
     pub(crate) fn inventory(&self) -> Inventory {
-        Inventory::take(&self.dir, self.lost_start(), &self.recovery, self.view.stored_end())
+        Inventory::take(&self.dir, self.lost_start(), &self.recovery)
     }
 
     /// Forgets a lost start, if a truncation before `offset` would have removed those records.

@@ -3,7 +3,7 @@
 //! Three kinds of evidence show a loss. The segments themselves show a missing one between two others, which
 //! [`make_plan`](super::recover::make_plan) finds. The [`Bounds`] and the heads of compacted packs show a lost end
 //! ([`ExpectedEnd`]), and the bounds a lost start ([`find_lost_start`]). An [`Inventory`] has all three, and
-//! [`Purpose::policy`] says which of them concern a command.
+//! [`Purpose::tolerates`] says which of them a command passes over.
 //!
 //! A cluster node has no bounds. It compares its logs with its checkpoint, in `survey.rs`.
 
@@ -26,49 +26,30 @@ pub(crate) enum Purpose {
     Append,
     /// A server, and `append --rotate`. They remove old segments themselves, so nobody else has a reason to.
     Serve,
-    /// `verify`, `info`, `dump-index --check`, the lists of logs, and a server's report of its health.
+    /// `verify`, `info`, `dump-index --check` and the lists of logs, which report a loss. Also `repair` and `promote`,
+    /// which need `--accept-loss` for it.
     Check,
-    Repair,
-    Promote,
 }
 
-/// Which of a log's segments are missing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::log) enum LossPlace {
+/// The losses that some command tolerates. A missing segment between two others is damage for all commands, and so is
+/// the lost end of any other log.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::log) enum LossKind {
     Start,
-    Middle,
-    End,
-    Everything,
-}
-
-/// What a command does about a loss.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::log) enum LossPolicy {
-    Ignore,
-    /// It works, and the loss stays on record.
-    Warn,
-    /// It calls the log damaged.
-    Report,
-    /// It fails when it needs the lost offsets, or the log's end.
-    Reject,
-    /// It fails without `--accept-loss`.
-    NeedsConsent,
+    AllSegments,
+    /// The end of an unfinished copy, which may not have got there yet.
+    UnfinishedEnd,
 }
 
 impl Purpose {
-    /// The table has no wildcard, so a new purpose has to fill in its row.
-    pub(in crate::log) const fn policy(self, place: LossPlace) -> LossPolicy {
-        use LossPlace::{End, Everything, Middle, Start};
-        use Purpose::{Append, Check, Promote, Read, Repair, Serve};
-        match (self, place) {
-            (Read, Start) => LossPolicy::Ignore,
+    /// Whether a command works despite a loss. The table has no wildcard, so a new purpose has to fill in its row.
+    pub(in crate::log) const fn tolerates(self, loss: LossKind) -> bool {
+        use LossKind::{AllSegments, Start, UnfinishedEnd};
+        use Purpose::{Append, Check, Read, Serve};
+        match (self, loss) {
             // People remove old segments by hand, and a clean-up job takes all segments of an idle log.
-            (Append | Serve, Start) | (Append, Everything) => LossPolicy::Warn,
-            (Read | Append | Serve, Middle | End) | (Read | Serve, Everything) => {
-                LossPolicy::Reject
-            }
-            (Check, Start | Middle | End | Everything) => LossPolicy::Report,
-            (Repair | Promote, Start | Middle | End | Everything) => LossPolicy::NeedsConsent,
+            (Read | Append | Serve, Start | UnfinishedEnd) | (Append, AllSegments) => true,
+            (Read | Serve, AllSegments) | (Check, Start | AllSegments | UnfinishedEnd) => false,
         }
     }
 }
@@ -76,40 +57,31 @@ impl Purpose {
 /// The losses of one log, and its other damage.
 #[derive(Debug)]
 pub(crate) struct Inventory {
-    /// Each damaged place in the order of the log, with the kind of loss if segments are missing there.
-    findings: Vec<(Corruption, Option<LossPlace>)>,
+    lost_start: Option<Corruption>,
+    /// The damage from the oldest segment on, in the order of the log.
+    later: Vec<Corruption>,
 }
 
 impl Inventory {
-    /// `stored_end` is the end of the log's last segment, if it has one.
     pub(in crate::log) fn take(
         dir: &LogDir,
         lost_start: Option<Range<Offset>>,
         recovery: &Recovery,
-        stored_end: Option<Offset>,
     ) -> Inventory {
-        let place = |damage: &Corruption| match (&damage.reason, stored_end) {
-            (CorruptReason::Missing { .. }, None) => Some(LossPlace::Everything),
-            (CorruptReason::Missing { next }, Some(end)) if *next > end => Some(LossPlace::End),
-            (CorruptReason::Missing { .. }, Some(_)) => Some(LossPlace::Middle),
-            _ => None,
-        };
-        let start = lost_start.map(|lost| (lost_start_damage(dir, &lost), Some(LossPlace::Start)));
-        let later = recovery.damage.iter().map(|damage| (damage.clone(), place(damage)));
-        Inventory { findings: start.into_iter().chain(later).collect() }
+        let lost_start = lost_start.map(|lost| lost_start_damage(dir, &lost));
+        Inventory { lost_start, later: recovery.damage.clone() }
     }
 
     /// The damage that a command has to report, or that stops it.
     pub(crate) fn damage(&self, purpose: Purpose) -> impl Iterator<Item = &Corruption> {
-        self.findings.iter().filter_map(move |(damage, place)| {
-            let policy = place.map(|place| purpose.policy(place));
-            (!matches!(policy, Some(LossPolicy::Ignore | LossPolicy::Warn))).then_some(damage)
-        })
+        let start = self.lost_start.as_ref().filter(|_| !purpose.tolerates(LossKind::Start));
+        start.into_iter().chain(&self.later)
     }
 
     /// The places where segments are missing.
     pub(crate) fn losses(&self) -> impl Iterator<Item = &Corruption> {
-        self.findings.iter().filter(|(_, place)| place.is_some()).map(|(damage, _)| damage)
+        let damage = self.lost_start.iter().chain(&self.later);
+        damage.filter(|damage| matches!(damage.reason, CorruptReason::Missing { .. }))
     }
 }
 
@@ -186,11 +158,10 @@ impl ExpectedEnd {
         Ok(())
     }
 
-    /// A node's checkpoint says where its logs end. And an unfinished copy may not have got to its end yet, which
-    /// matters only to those who decide whether to accept it as it is.
+    /// A node's checkpoint says where its logs end.
     fn applies_to(self, dir: &LogDir) -> Result<bool, LogError> {
         let root = dir.root();
-        let judges_copies = matches!(self.purpose, Purpose::Check | Purpose::Repair);
+        let judges_copies = !self.purpose.tolerates(LossKind::UnfinishedEnd);
         Ok(!RaftDir::of(&root).is_member()? && (judges_copies || !root.is_in_incomplete_copy()))
     }
 }

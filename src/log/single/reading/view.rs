@@ -196,11 +196,6 @@ impl View {
         if complete_from > kept { complete_from.min(self.append_offset()).max(kept) } else { kept }
     }
 
-    /// The end of the last segment, if there is one.
-    pub(in crate::log) fn stored_end(&self) -> Option<Offset> {
-        self.segments().last().map(|last| last.next())
-    }
-
     pub(in crate::log) fn segments_start(&self) -> Offset {
         Offset(self.shared.segments_start.load(Ordering::Acquire))
     }
