@@ -13,7 +13,7 @@ use super::all_segments::check_locked;
 use super::finding::{Finding, FindingKind};
 use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
-use super::repair_plan::{Plan, RepairStep, gap_after_lost_end, plan};
+use super::repair_plan::{Plan, RepairStep, plan};
 use super::verify::findings_between_segments;
 use super::{repair_outcomes, revived_keys, rewrite};
 use crate::log::base::raft::RaftDir;
@@ -222,16 +222,15 @@ fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, 
 
     let examined = checks.into_iter().map(|check| check.examined).collect();
     let mut planned = recover::make_plan(dir, examined);
-    let bounds = Bounds::load(dir)?;
-    ExpectedEnd { bounds, purpose: Purpose::Check }.check(dir, &mut planned)?;
+    let expected = ExpectedEnd::load(dir, Purpose::Check)?;
+    expected.check(dir, &mut planned)?;
     let mut watch = OutcomeWatch::new(dir, catalog);
     unrepairable.extend(revived_keys::findings(dir, &planned.kept, &mut watch, None)?);
 
     let of_segments = plan(&planned);
     let mut steps = repair_outcomes::plan(dir, watch, highest, &of_segments)?;
     steps.extend(of_segments);
-    steps.extend(
-        gap_after_lost_end(&planned, bounds).map(|offsets| RepairStep::LeaveGap { offsets }),
-    );
+    let gap = expected.gap_after_lost_end(&planned);
+    steps.extend(gap.map(|offsets| RepairStep::LeaveGap { offsets }));
     Ok(Checked { planned, highest, steps, unrepairable })
 }

@@ -2,11 +2,10 @@
 
 use std::ops::Range;
 
-use crate::log::base::types::{DEFAULT_GAP_OFFSETS, Offset, TornTail};
-use crate::log::single::bounds::Bounds;
+use crate::log::base::types::{Offset, TornTail};
 use crate::log::single::opening::damage::UnlistedDamage;
 use crate::log::single::opening::recover::RecoveryPlan;
-use crate::log::single::opening::segment_state::{SegmentReport, State};
+use crate::log::single::opening::segment_state::State;
 
 /// The steps of a repair, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -164,21 +163,6 @@ pub(super) fn plan(planned: &RecoveryPlan) -> Vec<RepairStep> {
         steps.extend(lossy);
     }
     steps
-}
-
-/// The gap that a log needs if it has lost its newest records, and nothing shows where they ended. Only a clean close
-/// shows that, by the `bounds` or by the length of the last index.
-pub(super) fn gap_after_lost_end(
-    planned: &RecoveryPlan,
-    bounds: Option<Bounds>,
-) -> Option<Range<Offset>> {
-    let last = planned.kept.last()?;
-    let end = planned.kept.iter().map(SegmentReport::next).chain(planned.lost_end).max()?;
-    let has_lost_open_store = last.store_len == 0 && last.damage().is_some() && !last.was_closed();
-    let is_lost = planned.lost_end.is_some() || has_lost_open_store;
-    let is_known = bounds.is_some_and(|bounds| bounds.has_end() && bounds.end >= end);
-    let gap = end..Offset(end.0.checked_add(DEFAULT_GAP_OFFSETS)?);
-    (is_lost && !is_known).then_some(gap)
 }
 
 /// The steps for segment `number` that lose data.

@@ -132,9 +132,8 @@ pub(in crate::log) fn verify_in(
     }
 
     let mut planned = recover::make_plan(&dir, examined);
-    if !live_writer && node.is_none() {
-        expected.check(&dir, &mut planned)?;
-    }
+    let has_lost_open_segment =
+        !live_writer && node.is_none() && expected.check(&dir, &mut planned)?;
     let mut watch = OutcomeWatch::new(&dir, catalog);
     let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
     let lost_start = match node {
@@ -143,7 +142,7 @@ pub(in crate::log) fn verify_in(
     };
     let inventory = Inventory::take(&dir, lost_start, &planned.recovery);
     findings.extend(inventory.damage(Purpose::Check).map(damage));
-    if let Some(lost_end) = findings.last_mut().filter(|_| planned.is_end_unknown) {
+    if let Some(lost_end) = findings.last_mut().filter(|_| has_lost_open_segment) {
         lost_end.message += ". The log wasn't closed, so later records may be missing, too";
     }
     findings.extend(planned_findings(&dir, &planned));

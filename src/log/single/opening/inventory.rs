@@ -14,7 +14,9 @@ use super::recover::RecoveryPlan;
 use super::segment_state::SegmentReport;
 use crate::log::base::raft::RaftDir;
 use crate::log::base::system::dir::{BOUNDS_FILE, LogDir, SegmentFiles};
-use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Recovery};
+use crate::log::base::types::{
+    CorruptReason, Corruption, DEFAULT_GAP_OFFSETS, LogError, Offset, Recovery,
+};
 use crate::log::single::bounds::{Bounds, lost_start_damage};
 
 /// Why a log is opened.
@@ -131,12 +133,13 @@ impl ExpectedEnd {
     }
 
     /// Adds a lost end to a plan of all segments. A log has to reach the end in its bounds, the newest segment that
-    /// they name, and the records for which compaction has removed others.
+    /// they name, and the records for which compaction has removed others. Returns whether the log has lost the
+    /// segment that a writer still had open.
     pub(in crate::log) fn check(
         self,
         dir: &LogDir,
         plan: &mut RecoveryPlan,
-    ) -> Result<(), LogError> {
+    ) -> Result<bool, LogError> {
         let unclosed = self.bounds.filter(|bounds| has_lost_newest(*bounds, plan));
         let saved_end = match unclosed {
             Some(bounds) => bounds.least_end(),
@@ -144,7 +147,7 @@ impl ExpectedEnd {
         };
         let expected = plan.kept.iter().map(SegmentReport::compacted_to).fold(saved_end, Ord::max);
         if expected <= plan.stored_end().unwrap_or_default() || !self.applies_to(dir)? {
-            return Ok(());
+            return Ok(false);
         }
 
         if let Some(bounds) = self.bounds.filter(|_| plan.kept.is_empty()) {
@@ -154,8 +157,20 @@ impl ExpectedEnd {
             plan.keep(blank_report(files));
         }
         plan.lose_end(dir, expected);
-        plan.is_end_unknown = unclosed.is_some();
-        Ok(())
+        Ok(unclosed.is_some())
+    }
+
+    /// The gap that a checked log needs if it has lost its newest records, and nothing shows where they ended. Only a
+    /// clean close shows that, by the bounds or by the length of the last index.
+    pub(in crate::log) fn gap_after_lost_end(self, plan: &RecoveryPlan) -> Option<Range<Offset>> {
+        let last = plan.kept.last()?;
+        let end = plan.lost_end.or(plan.stored_end())?;
+        let has_lost_open_store =
+            last.store_len == 0 && last.damage().is_some() && !last.was_closed();
+        let is_lost = plan.lost_end.is_some() || has_lost_open_store;
+        let is_known = self.bounds.is_some_and(|bounds| bounds.has_end() && bounds.end >= end);
+        let gap = end..Offset(end.0.checked_add(DEFAULT_GAP_OFFSETS)?);
+        (is_lost && !is_known).then_some(gap)
     }
 
     /// A node's checkpoint says where its logs end.

@@ -41,8 +41,6 @@ pub(in crate::log) struct RecoveryPlan {
     pub(in crate::log) recovery: Recovery,
     /// Where the log has to end, if its newest records are missing.
     pub(in crate::log) lost_end: Option<Offset>,
-    /// Whether nobody knows where the lost records have ended, because the log wasn't closed.
-    pub(in crate::log) is_end_unknown: bool,
 }
 
 impl RecoveryPlan {
