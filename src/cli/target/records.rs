@@ -90,11 +90,12 @@ impl Target {
                 if reader.has_writer() && reader.append_offset() < seen {
                     reader.wait_for(Offset(seen.0 - 1), RECOVERY_TIMEOUT)?;
                 }
-                let damage = reader.inventory()?.damage(Purpose::Read).next().cloned();
+                let inventory = reader.inventory()?;
+                let damage = inventory.damage(Purpose::Read).next().cloned();
                 let damage = damage.map(|damage| LogError::Corrupt(damage).into());
                 let offsets = reader.first_readable()..reader.stable_offset();
                 let stop = reader.stop();
-                let first_lost = reader.lost_start()?.map(|lost| lost.start);
+                let first_lost = inventory.first_lost();
                 let append_offset = reader.append_offset();
                 Ok(Bounds { offsets, append_offset, stop, damage, first_lost, record_bytes: 0 })
             }

@@ -80,6 +80,11 @@ impl Inventory {
         start.into_iter().chain(&self.later)
     }
 
+    /// The first offset that is missing before the oldest segment.
+    pub(crate) fn first_lost(&self) -> Option<Offset> {
+        self.lost_start.as_ref().map(|damage| damage.offset)
+    }
+
     /// The places where segments are missing.
     pub(crate) fn losses(&self) -> impl Iterator<Item = &Corruption> {
         let damage = self.lost_start.iter().chain(&self.later);
