@@ -8,13 +8,12 @@
 //!   has reached the successors of all records that its source had removed. `receiver` explains this.
 //! - A new log is marked until its whole topic is copied. `unfinished` explains this.
 //! - A log with transactions is marked as a backup's in its file `outcomes`. `outcomes` explains that file.
-//! - A log's bounds claim no record that was pruned or isn't durable. `copy_bounds` explains them.
+//! - A log's bounds claim no record that was pruned or isn't durable. `log_copy` explains them.
 //! - The catalog has the mark for compressed batches before any log has such a batch.
 
 pub(crate) mod as_of;
 #[cfg(feature = "program")]
 mod bucket_copy;
-mod copy_bounds;
 pub(crate) mod cut;
 mod deletion;
 pub(crate) mod kafka_copy;
@@ -36,7 +35,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use self::as_of::AsOf;
-use self::copy_bounds::CopyBounds;
 use self::kept_ids::KeptIds;
 pub(crate) use self::log_copy::LogCopy;
 use self::shared_mark::SharedMark;
@@ -55,7 +53,7 @@ use crate::log::copies::receiver::Receiver;
 use crate::log::handles::catalog_reader::existing_dir;
 use crate::log::handles::log_set::LogSet;
 use crate::log::log::Log;
-use crate::log::single::bounds::Bounds;
+use crate::log::single::bounds::{Bounds, create_empty_segment};
 use crate::log::single::transactions::Outcomes;
 
 /// The most missing records that a backup can mark as lost.
@@ -101,6 +99,14 @@ pub(crate) fn has_files(dir: &Path) -> bool {
     OsFileSystem.list(dir).is_ok_and(|entries| entries.iter().any(|entry| !is_systems(&entry.name)))
 }
 
+/// Gives an empty segment to a copy that has lost all of them, if its bounds say where it began. The copy then lacks
+/// only its end. Returns whether there are such bounds.
+fn replace_lost_segments(dir: &LogDir) -> Result<bool, LogError> {
+    let Some(bounds) = Bounds::load(dir)?.filter(Bounds::has_end) else { return Ok(false) };
+    create_empty_segment(dir, bounds.first)?;
+    Ok(true)
+}
+
 impl BackupDir {
     /// Opens a backup, or creates one whose default log begins at `first_offset`.
     pub(crate) fn open_on(
@@ -113,7 +119,7 @@ impl BackupDir {
         let lock = WriterLock::take(&dir)?;
         // Check again, because the directory may have become a cluster node while this process waited for the lock.
         RaftDir::reject_member(&dir)?;
-        let is_new = dir.list()?.segments.is_empty() && !CopyBounds::replace_lost_segments(&dir)?;
+        let is_new = dir.list()?.segments.is_empty() && !replace_lost_segments(&dir)?;
         if is_new {
             dir.mark_incomplete()?;
         }
@@ -267,7 +273,6 @@ impl BackupDir {
         let outcomes = file.with_numbers(&entry.numbers, log.append_offset());
         // The default log stays open, so it hasn't read the catalog.
         log.hide_before(entry.deleted_to);
-        let bounds = CopyBounds::load(&log, self.keeps_bounds)?;
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
         receiver.compresses = self.is_compressed(&entry)?;
@@ -276,7 +281,8 @@ impl BackupDir {
         receiver.layout = catalog.pack_layout(&entry);
         let mark = Arc::clone(&self.mark);
         let compacting = Arc::clone(&self.compacting);
-        Ok(LogCopy::new(receiver, mark, compacting, is_default, outcomes, entry.numbers, bounds))
+        let numbers = entry.numbers;
+        LogCopy::load(receiver, mark, compacting, is_default, outcomes, numbers, self.keeps_bounds)
     }
 
     fn open_named(&self, entry: &LogEntry) -> Result<Log, LogError> {
@@ -284,8 +290,7 @@ impl BackupDir {
         let folder = &reader.file.folder;
         let dir = folder.log_dir(&entry.name, entry.id);
         if let Err(missing) = existing_dir(folder, entry)
-            && !(missing.stable_code() == StableCode::LogMissing
-                && CopyBounds::replace_lost_segments(&dir)?)
+            && !(missing.stable_code() == StableCode::LogMissing && replace_lost_segments(&dir)?)
         {
             return Err(missing);
         }

@@ -1,9 +1,15 @@
 //! One log of a backup, which receives the frames of its source, and is pruned and packed like that source.
+//!
+//! A copy decides itself when to save its [`Bounds`]. Other writers give up the saved end while they have the log open,
+//! and so a run that is killed would erase the proof of a loss. And a pass without new records doesn't touch the file.
+//!
+//! Invariants, also after a power cut
+//! - The saved end is raised only once its records are durable, and lowered only by accepting a loss.
+//! - The saved start is raised durably before a segment is removed.
 
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use super::copy_bounds::CopyBounds;
 use super::shared_mark::{MarkHold, SharedMark};
 use crate::locks::Mutex;
 use crate::log::base::format::frame::{self, Stamp};
@@ -51,20 +57,29 @@ pub(crate) struct LogCopy {
     pub(super) outcomes: Outcomes,
     /// The log's numbers for the backup's catalog: its present ones, and those of the new cut after a merge.
     pub(super) numbers: Numbers,
-    pub(super) bounds: CopyBounds,
+    saved_bounds: Option<Bounds>,
+    /// Whether finishing the copy saves its bounds even if it has a single segment.
+    keeps_bounds: bool,
+    /// The base offset of the oldest segment, if a later one is missing. The open log begins after the missing one.
+    before_hole: Option<Offset>,
 }
 
 impl LogCopy {
-    pub(super) const fn new(
+    pub(super) fn load(
         receiver: Receiver,
         mark: Arc<SharedMark>,
         compacting: Arc<Mutex<()>>,
         is_default: bool,
         outcomes: Outcomes,
         numbers: Numbers,
-        bounds: CopyBounds,
-    ) -> LogCopy {
-        LogCopy {
+        keeps_bounds: bool,
+    ) -> Result<LogCopy, LogError> {
+        let log = &receiver.log;
+        let listing = log.dir().list()?;
+        let saved_bounds = if listing.has_bounds { Bounds::load(log.dir())? } else { None };
+        let oldest = listing.segments.first().map(|oldest| oldest.base);
+        let before_hole = oldest.filter(|base| *base < log.first_local());
+        Ok(LogCopy {
             receiver,
             mark,
             compacting,
@@ -77,8 +92,10 @@ impl LogCopy {
             merge_from: None,
             outcomes,
             numbers,
-            bounds,
-        }
+            saved_bounds,
+            keeps_bounds: keeps_bounds || saved_bounds.is_some(),
+            before_hole,
+        })
     }
 
     pub(super) fn log(&self) -> &Log {
@@ -323,12 +340,12 @@ impl LogCopy {
 
     /// Whether a segment is missing between two others. [`LogCopy::offsets`] then begin after it.
     pub(crate) const fn has_hole(&self) -> bool {
-        self.bounds.before_hole.is_some()
+        self.before_hole.is_some()
     }
 
     /// Whether the copy has a file that says where it should begin.
     pub(crate) const fn has_bounds(&self) -> bool {
-        self.bounds.saved.is_some()
+        self.saved_bounds.is_some()
     }
 
     /// Whether [`LogCopy::finish`] would write the bounds.
@@ -362,13 +379,13 @@ impl LogCopy {
 
     /// The base offset of the oldest segment, even if that lies before a hole.
     pub(super) fn first_stored(&self) -> Offset {
-        self.bounds.before_hole.unwrap_or(self.offsets().start)
+        self.before_hole.unwrap_or(self.offsets().start)
     }
 
     /// Prepares for the removal of the records below `first`, and removes the segments before a hole.
     pub(super) fn raise_start(&mut self, first: Offset) -> Result<(), LogError> {
         // The file may have this start already, from a run that was killed before it had synced it.
-        if let Some(saved) = self.bounds.saved
+        if let Some(saved) = self.saved_bounds
             && self.first_expected() < first
         {
             match self.save_durably(Bounds { first, ..saved }) {
@@ -379,14 +396,14 @@ impl LogCopy {
         }
         if self.has_hole() {
             self.log().remove_segments_before_hole()?;
-            self.bounds.before_hole = None;
+            self.before_hole = None;
         }
         Ok(())
     }
 
     /// Durably removes the file.
     pub(super) fn withdraw_bounds(&mut self) -> Result<(), LogError> {
-        if self.bounds.saved.take().is_none() {
+        if self.saved_bounds.take().is_none() {
             return Ok(());
         }
         Bounds::remove(self.log().dir())?;
@@ -404,24 +421,24 @@ impl LogCopy {
 
     fn bounds_to_save(&self, end: Offset) -> Option<Bounds> {
         let bounds = Bounds::new(self.first_expected(), end.max(self.saved_end()));
-        let is_kept = self.bounds.is_kept || self.log().view().segments().iter().nth(1).is_some();
-        let is_due = is_kept && bounds.has_end() && self.bounds.saved != Some(bounds);
+        let is_kept = self.keeps_bounds || self.log().view().segments().iter().nth(1).is_some();
+        let is_due = is_kept && bounds.has_end() && self.saved_bounds != Some(bounds);
         is_due.then_some(bounds)
     }
 
     fn save_durably(&mut self, bounds: Bounds) -> Result<(), LogError> {
         bounds.save_durably(self.log().dir())?;
-        self.bounds.saved = Some(bounds);
+        self.saved_bounds = Some(bounds);
         Ok(())
     }
 
     fn first_expected(&self) -> Offset {
         let stored = self.first_stored();
-        self.bounds.saved.map_or(stored, |saved| saved.first.min(stored))
+        self.saved_bounds.map_or(stored, |saved| saved.first.min(stored))
     }
 
     fn saved_end(&self) -> Offset {
-        self.bounds.saved.map_or(Offset(0), |saved| saved.end)
+        self.saved_bounds.map_or(Offset(0), |saved| saved.end)
     }
 }
 
