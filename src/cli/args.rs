@@ -438,6 +438,7 @@ mod tests {
                 // These flags of `topics restore` describe one run, and the variables of the limits are a server's.
                 let is_of_restore = command.get_name() == "restore"
                     && (["from", "append-from", "as", "id", "skip-offsets"].contains(&long)
+                        || long.ends_with("gap-in")
                         || long.starts_with("retain-"));
                 // A server's limits mustn't make a script's `append` remove records.
                 let is_for_rotation = command.get_name() == "append" && long.starts_with("retain-");

@@ -149,8 +149,9 @@ fn assert_keeps(killed: &LogDir, n_kept: u64, has_ended: bool, config: &LogConfi
     let frames = walk(&fs::read(&store).expect("a store"));
     let cut = |path, len| fs::File::options().write(true).open(path).and_then(|f| f.set_len(len));
     cut(store, frames[frames.len() - 1].position as u64).expect("a shorter store");
-    // Not a multiple of an entry's length, since the log wasn't closed.
+    // Not a multiple of an entry's length, since the log wasn't closed. For that reason it has no saved end either.
     cut(index, (frames.len() - VALUES.len()) as u64 * 12 + 2).expect("a shorter index");
+    let _ = fs::remove_file(dir.file(crate::support::BOUNDS_FILE));
     assert_eq!(next_for_readers(&dir.path()), next, "{what}, after a batch without its end");
 }
 

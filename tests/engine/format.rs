@@ -120,6 +120,13 @@ pub(crate) fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     snapshot(dir).into_iter().map(|(path, bytes)| (name(path), bytes)).collect()
 }
 
+/// The files of a closed log with several segments, apart from its bounds.
+fn segment_files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = files(dir);
+    files.remove(Path::new(crate::support::BOUNDS_FILE)).expect("the bounds");
+    files
+}
+
 pub(crate) fn assert_same_files(
     got: &BTreeMap<PathBuf, Vec<u8>>,
     wanted: &BTreeMap<PathBuf, Vec<u8>>,
@@ -157,7 +164,7 @@ pub(crate) fn golden(name: &str, write: fn(&Path)) -> PathBuf {
 fn a_log_is_written_as_the_format_says() {
     let dir = LogDir::new();
     write_golden(&dir.path());
-    let written = files(&dir.path());
+    let written = segment_files(&dir.path());
     assert_same_files(&written, &expected_files(1024, &numbered()));
     assert_same_files(&written, &files(&golden(WITH_BATCHES, write_golden)));
 }
@@ -179,7 +186,7 @@ fn assert_is_read(golden: &Path) {
         assert_eq!(log.read(record.offset).as_ref().ok(), Some(record));
     }
     log.close().expect("a clean close");
-    assert_same_files(&files(&dir.path()), &files(golden));
+    assert_same_files(&segment_files(&dir.path()), &files(golden));
     let report = verify(&dir.path());
     assert_eq!(report.verdict(), Verdict::Sound, "{:?}", report.findings);
     assert_eq!((report.records, report.unchecksummed), (wanted.len() as u64, 0));

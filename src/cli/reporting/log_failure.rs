@@ -134,27 +134,7 @@ fn hint(error: &LogError) -> Option<String> {
         LogError::HasRecords { .. } => {
             "give the node an empty directory, or make this one a new cluster with `proglog cluster init`"
         }
-        LogError::Catalog(CatalogError::Damaged { .. }) => {
-            "the catalog has no records: `proglog -d DIR/logs/NAME@ID read` reads a log without it. Restore it from a \
-             backup. Or stop the server, move its folder `logs` aside, run `proglog logs create NAME` for each log, and \
-             replace the files of each new directory by the old ones; settings and cursors have to be set again. If the \
-             server has evicted records to a bucket, that would lose them: use \
-             `proglog -d DIR restore URL --take-over --yes`"
-        }
-        LogError::Catalog(CatalogError::LogMissing { name, .. }) => {
-            return Some(format!(
-                "put that directory back, restore all logs from a backup, or give the log up with `proglog logs delete \
-                 {name} --yes`. If only its segments are gone, `proglog repair --log {name}` may let it continue at its \
-                 old end"
-            ));
-        }
-        LogError::Catalog(CatalogError::TooManyLogs { .. }) => "delete a log, or raise --max-logs",
-        LogError::Catalog(CatalogError::TooManyPartitions { .. }) => {
-            "ask for fewer, delete a topic, or raise --max-logs"
-        }
-        LogError::Catalog(CatalogError::Full { .. }) => {
-            "delete unused groups, cursors or logs; `proglog groups list` shows the groups"
-        }
+        LogError::Catalog(error) => return catalog_hint(error),
         LogError::Replaced { .. } => {
             "see what it holds with `proglog info`, then read again: `--offset start` begins with its first \
              record"
@@ -162,6 +142,34 @@ fn hint(error: &LogError) -> Option<String> {
         LogError::Io { action: "lock", source, .. } if is_without_lock_service(source) => {
             "the file server has no locks, which keep a second machine from writing: start its lock service, or, \
              if only this machine ever writes there, mount it with `-o nolock`"
+        }
+        _ => return None,
+    };
+    Some(hint.to_owned())
+}
+
+fn catalog_hint(error: &CatalogError) -> Option<String> {
+    let hint = match error {
+        CatalogError::Damaged { .. } => {
+            "the catalog has no records: `proglog -d DIR/logs/NAME@ID read` reads a log without it. Restore it from a \
+             backup. Or stop the server, move its folder `logs` aside, run `proglog logs create NAME` for each log, and \
+             replace the files of each new directory by the old ones; settings and cursors have to be set again. If the \
+             server has evicted records to a bucket, that would lose them: use \
+             `proglog -d DIR restore URL --take-over --yes`"
+        }
+        CatalogError::LogMissing { name, .. } => {
+            return Some(format!(
+                "put that directory back, restore all logs from a backup, or give the log up with `proglog logs delete \
+                 {name} --yes`. If only its segments are gone, `proglog repair --log {name}` may let it continue at its \
+                 old end"
+            ));
+        }
+        CatalogError::TooManyLogs { .. } => "delete a log, or raise --max-logs",
+        CatalogError::TooManyPartitions { .. } => {
+            "ask for fewer, delete a topic, or raise --max-logs"
+        }
+        CatalogError::Full { .. } => {
+            "delete unused groups, cursors or logs; `proglog groups list` shows the groups"
         }
         _ => return None,
     };

@@ -14,6 +14,7 @@ pub(in crate::log) mod deleted;
 mod outcomes;
 mod refresh;
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -169,11 +170,14 @@ impl LogReader {
         self.last.lock().recovery.clone()
     }
 
+    /// The offsets that are missing before the oldest segment.
+    pub(crate) fn lost_start(&self) -> Result<Option<Range<Offset>>, LogError> {
+        find_lost_start(&self.dir, self.view.segments_start(), self.view.visibility().deleted_to())
+    }
+
     /// What was missing or damaged at the last refresh.
     pub(crate) fn inventory(&self) -> Result<Inventory, LogError> {
-        let deleted_to = self.view.visibility().deleted_to();
-        let lost_start = find_lost_start(&self.dir, self.view.segments_start(), deleted_to)?;
-        Ok(Inventory::take(&self.dir, lost_start, &self.recovery()))
+        Ok(Inventory::take(&self.dir, self.lost_start()?, &self.recovery()))
     }
 
     /// Like [`LogReader::recovery`], with all the damage that a check has to report.

@@ -40,6 +40,21 @@ pub(in crate::log) struct WriterProgress {
     pub(in crate::log) given_to: Offset,
 }
 
+/// What a writer knows of its file with bounds.
+#[derive(Debug)]
+pub(super) struct OpenBounds {
+    /// The offset at which the log should begin. It lies before the oldest segment if the log has lost its start.
+    pub(super) first: Offset,
+    /// Whether the log has the file, or should have it. A log that has always had a single segment is spared that.
+    pub(super) has_file: bool,
+    /// Whether closing the log creates the file in any case.
+    pub(super) saves_end: bool,
+    /// The last bounds that this writer has saved.
+    pub(super) saved: Option<Bounds>,
+    /// The next offset at which the progress is saved.
+    pub(super) due_at: Offset,
+}
+
 impl Bounds {
     pub(in crate::log) const fn new(first: Offset, end: Offset) -> Bounds {
         Bounds { first, end, progress: None }

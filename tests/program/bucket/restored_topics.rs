@@ -22,7 +22,8 @@ fn a_far_start_and_a_trailing_gap_survive_eviction_and_the_bucket() {
     server.start_again();
     let log = server.document("/v1/logs/t");
     assert_eq!(log["lowest_offset"], FAR_START);
-    assert_eq!(log["first_local_offset"], FAR_START + 120);
+    // A gap is evicted only together with the first record after it.
+    assert_eq!(log["first_local_offset"], FAR_START + 20);
 
     let read = "read --topic t --format json";
     let expected = records(source.run(read));

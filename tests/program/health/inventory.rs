@@ -113,7 +113,7 @@ impl Scene {
         let said = self.run("trial", &words.replace("ADDR", &address), 1);
         let is_list =
             words.starts_with("info") || words.contains(" list") || words.contains("describe");
-        let text = said.stdout + &said.stderr;
+        let text = said.stdout + said.stderr.as_str();
         match said.exit {
             Some(0) if is_list && (text.contains("damaged") || text.contains("missing")) => {
                 "d".to_owned()

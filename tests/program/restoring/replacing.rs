@@ -262,7 +262,7 @@ fn the_printed_offsets_are_true_for_a_group_that_the_caller_may_not_use() {
 
     for flags in [" --dry-run", ""] {
         let said = run(&format!("topics restore t --from log --replace{flags}"), "ops").success();
-        assert!(said.contains("group closed in t: partition 0 from 1 to 3"), "{said}");
+        assert!(said.contains("group closed in t: partition 0 from 1 to 10000003"), "{said}");
         assert!(said.contains("group open in t: partition 0 from 1 to 1"), "{said}");
     }
     let unread = |group| run(&format!("read --topic t --group {group}"), "app").success();

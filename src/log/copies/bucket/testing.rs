@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::{Key, PackBuilder, PackInfo};
 use crate::log::base::format::frame::{self, Stamp};
+use crate::log::segment::pack::writer::PackLayout;
 use crate::log::{Frames, NewRecord, Offset};
 
 /// The timestamp of offset 0. Each later record is a microsecond newer.
@@ -25,7 +26,9 @@ pub(crate) fn frames(base: u64, values: &[&[u8]], time_us: u64) -> Frames {
 }
 
 pub(crate) fn pack_of_frames(base: u64, frames: &Frames) -> (PackInfo, Vec<u8>) {
-    let mut builder = PackBuilder::new(Offset(base), Default::default(), TIME_US);
+    // The golden packs have no count.
+    let layout = PackLayout { omits_count: true, ..PackLayout::default() };
+    let mut builder = PackBuilder::new(Offset(base), layout, TIME_US);
     builder.add(frames).expect("valid frames");
     builder.finish().expect("a pack")
 }

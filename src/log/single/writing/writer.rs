@@ -42,10 +42,10 @@ use crate::log::base::types::{
 use crate::log::index::{ENTRY_BYTES, Index, MappedIndex};
 use crate::log::segment::open_files::OpenFiles;
 use crate::log::segment::{Segment, SegmentExtent};
+use crate::log::single::bounds::OpenBounds;
 use crate::log::single::reading::view::View;
 use crate::log::store::{Store, StoreFile};
 use early_sync::EarlySync;
-use open_bounds::OpenBounds;
 use space_needed::SpaceNeeded;
 
 pub(in crate::log) use active_segment::{reopen_active, start_segment};

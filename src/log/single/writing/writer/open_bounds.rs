@@ -8,28 +8,12 @@
 use std::sync::Arc;
 
 use crate::log::base::system::fs::StorageFile;
-use crate::log::base::types::DEFAULT_GAP_OFFSETS;
-use crate::log::base::types::{LogError, Offset};
-use crate::log::single::bounds::{Bounds, WriterProgress};
+use crate::log::base::types::{DEFAULT_GAP_OFFSETS, LogError, Offset};
+use crate::log::single::bounds::{Bounds, OpenBounds, WriterProgress};
 use crate::log::single::writing::writer::Writer;
 
 /// The writer saves its progress again after this many offsets, so that a gap covers a lost segment of any size.
 const OFFSETS_BETWEEN_SAVES: u64 = DEFAULT_GAP_OFFSETS / 10;
-
-/// What a writer knows of its file with bounds.
-#[derive(Debug)]
-pub(super) struct OpenBounds {
-    /// The offset at which the log should begin. It lies before the oldest segment if the log has lost its start.
-    first: Offset,
-    /// Whether the log has the file, or should have it. A log that has always had a single segment is spared that.
-    has_file: bool,
-    /// Whether closing the log creates the file in any case.
-    saves_end: bool,
-    /// The last bounds that this writer has saved.
-    saved: Option<Bounds>,
-    /// The next offset at which the progress is saved.
-    due_at: Offset,
-}
 
 impl Writer {
     /// Begins to keep the bounds of a log that should begin at `first`.
