@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use proglog::testing::private_methods::*;
 use proglog::testing::service::{ClusterChange, ServerRole};
 
 use crate::cluster::Cluster;

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use proglog::log::LogError;
-use proglog::testing::private_methods::*;
 use proglog::testing::service::{ClusterChange, ServerInfo, ServerRole, ServiceError};
 
 use crate::cluster::{Cluster, TIMEOUT};

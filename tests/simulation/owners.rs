@@ -130,7 +130,7 @@ async fn send(logs: &Node, owner: &Owner, call: &Call) -> Answer {
     match timeout(TIMEOUT, exchange(logs, owner, call)).await {
         Ok(Ok(answer)) => answer,
         // A late truncation may come between two reads.
-        Ok(Err(error)) if let Some(lowest) = error.removed_before() => Answer::Failed,
+        Ok(Err(error)) if error.removed_before().is_some() => Answer::Failed,
         Ok(Err(error)) if !transient.contains(&error.code()) => {
             Answer::Rejected(error.code().to_owned())
         }

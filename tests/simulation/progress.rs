@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use crate::cluster::Cluster;
 use crate::world::DISK_WAIT;
-use proglog::testing::private_methods::*;
 
 /// How long a quorum may take to resume: a connection's timeouts, a leader's stepping down, and an election.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(45);

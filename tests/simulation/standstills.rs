@@ -9,7 +9,6 @@ use crate::memory_disk::End;
 use crate::pace;
 use crate::runs::Outcome;
 use crate::world::Order;
-use proglog::testing::private_methods::*;
 
 /// A node goes back in time and elects one that is behind, while the only other node is down. That loses acknowledged
 /// records, so the history isn't checked.

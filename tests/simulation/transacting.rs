@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use proglog::log::LogName;
 use proglog::testing::cluster::Node;
-use proglog::testing::private_methods::*;
 use proglog::testing::service::{Offset, ServiceError};
 use tokio::task::JoinSet;
 use tokio::time::timeout;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use proglog::log::{CursorUpdate, LogId, LogSettings, Offset, PackOptions};
-use proglog::testing::cluster::Node;
+use proglog::testing::cluster;
 use proglog::testing::cluster::simulation::{pack, read_stopped_copy};
 use proglog::testing::log::fs::FileSystem;
 use proglog::testing::service::ClusterChange;
@@ -140,7 +140,7 @@ fn hold_is_moved_back(scene: &mut Scene) {
         let mut update = CursorUpdate::new("reader", Offset(offset));
         update.hold = Some(true);
         let updates = vec![(scene.name.clone(), None, update)];
-        let set = async move |logs: Arc<Node>| logs.set_cursors(updates.clone()).await;
+        let set = async move |logs: Arc<cluster::Node>| logs.set_cursors(updates.clone()).await;
         scene.cluster.call_until_ok(leader, "STANDSTILL: no cursor", set);
         match offset {
             0 => scene.demand_refusal(hurt, 1, "a hold"),
@@ -232,8 +232,9 @@ pub(crate) fn power_cuts(seed: u64) -> Outcome {
     scene.append("a b");
     scene.catch_up(hurt);
     // This checkpoint ends inside the segment, since only the default log is sealed for it.
-    let checkpoint =
-        async |logs: Arc<Node>| pack(&logs, LogId::default(), PackOptions::default()).await;
+    let checkpoint = async |logs: Arc<cluster::Node>| {
+        pack(&logs, LogId::default(), PackOptions::default()).await
+    };
     scene.cluster.call(hurt, checkpoint).map_err(|error| error.to_string())?;
     scene.append("c d");
     scene.damage(hurt, 2);

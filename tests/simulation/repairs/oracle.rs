@@ -31,7 +31,7 @@ pub(super) struct OwnCopy {
 impl OwnCopy {
     pub(super) fn of(log: &Log) -> OwnCopy {
         let log = log.committed();
-        let offsets = log.lowest_offset().0..log.next_offset().0;
+        let offsets = log.first_readable().0..log.stable_offset().0;
         let mut records = BTreeMap::new();
         let mut damaged = Vec::new();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();

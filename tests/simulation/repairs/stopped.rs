@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use proglog::log::{CursorUpdate, LogId, LogSettings, Offset, PackOptions};
 use proglog::service::Batch;
-use proglog::testing::cluster::Node;
+use proglog::testing::cluster;
 use proglog::testing::cluster::simulation::pack;
 use proglog::testing::log::fs::{Access, FileSystem};
 
@@ -72,8 +72,9 @@ impl Scene {
         self.append(&words);
         for node in THREE {
             self.catch_up(node);
-            let checkpoint =
-                async |logs| pack(&logs, LogId::default(), PackOptions::default()).await;
+            let checkpoint = async |logs: Arc<cluster::Node>| {
+                pack(&logs, LogId::default(), PackOptions::default()).await
+            };
             self.cluster.call(node, checkpoint).expect("a checkpoint");
         }
         nodes
@@ -241,7 +242,7 @@ pub(crate) fn lost_packs(seed: u64) -> Outcome {
     let mut update = CursorUpdate::new("reader", Offset(0));
     update.hold = Some(true);
     let updates = vec![(scene.name.clone(), None, update)];
-    let set = async move |logs: Arc<Node>| logs.set_cursors(updates.clone()).await;
+    let set = async move |logs: Arc<cluster::Node>| logs.set_cursors(updates.clone()).await;
     scene.cluster.call_until_ok(leader, "STANDSTILL: no cursor", set);
     let store = scene.store(hurt, 0);
     scene.restart_with(&[hurt], |disk| Harm::Delete.apply(disk, &store));
