@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use super::error::BackupError;
+use crate::error::ErrorClass;
 use crate::log::{LogName, Offset};
 
 /// What a pass has changed, and which logs have failed.
@@ -79,6 +80,11 @@ impl Outcome {
     /// The position in `failures` of the first log whose backup doesn't match its source.
     pub(super) fn find_mismatch(&self) -> Option<usize> {
         self.failures.iter().position(BackupError::is_mismatch)
+    }
+
+    /// Whether nothing has failed but for damage. Any other failure may be due to records of the destination's own.
+    pub(super) fn has_only_damage(&self) -> bool {
+        self.failures.iter().all(|failure| failure.class() == ErrorClass::Damaged)
     }
 
     /// Whether the pass has removed records or logs from the backup.

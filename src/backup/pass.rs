@@ -350,8 +350,7 @@ impl<'a> BackupPass<'a> {
     /// takeover would revive those that the source has deleted since. They stay after any failure but damage, since that
     /// server may then have records of its own, and may still be needed.
     fn clear_access(&self, catalog: &Catalog, outcome: &Outcome) -> Result<(), BackupError> {
-        let is_of_source = outcome.failures.iter().all(|it| it.class() == ErrorClass::Damaged);
-        if is_of_source && !catalog.access().is_empty() {
+        if outcome.has_only_damage() && !catalog.access().is_empty() {
             self.own(self.backup.clear_access())?;
             self.observer.warn(
                 "the ACL rules and users that a server had stored in the backup's directory are removed, because a \

@@ -25,7 +25,7 @@ impl BackupPass<'_> {
         outcome: &Outcome,
     ) -> Result<(), BackupError> {
         // The time would mark the directory as a copy, and so keep its own server from starting.
-        if outcome.find_mismatch().is_some() && self.backup.is_in_service() {
+        if !outcome.has_only_damage() && self.backup.is_in_service() {
             return Ok(());
         }
 
@@ -92,8 +92,11 @@ impl BackupPass<'_> {
         as_of
     }
 
-    /// Notes a log that has kept the whole backup at its previous cut.
+    /// Notes a log that has kept the whole backup at its previous cut. A directory in service gets no mark for that.
     pub(super) fn store_overtaken(&self, log: &LogName) -> Result<(), BackupError> {
+        if self.backup.is_in_service() {
+            return Ok(());
+        }
         let mut as_of = self.backup.as_of().unwrap_or_default();
         as_of.time_us = self.time_of_stalled(&BTreeSet::from([log.clone()]));
         as_of.stalled.insert(log.clone());

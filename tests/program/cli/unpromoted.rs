@@ -103,6 +103,19 @@ fn a_backup_that_was_served_stays_in_service_even_if_its_old_job_runs() {
     assert_eq!(place.serve().stop(Signal::TERM).0, Some(0));
 }
 
+#[test]
+fn a_backup_that_was_served_stays_in_service_if_its_old_job_finds_a_gap() {
+    let place = copied();
+    place.run_with("append --topic orders", b"missed\nmissed\n").success();
+    place.run("truncate --topic orders --before end").success();
+    fs::remove_file(mark(&place, "copy")).expect("removed");
+    put_in_service(&place, "copy");
+    place.run_with("append --topic orders", b"new\n").success();
+
+    assert_fails(place.run_bare("-d lost backup log"), 4, "orders");
+    assert_eq!(place.serve().stop(Signal::TERM).0, Some(0));
+}
+
 /// Version 0.1.8 makes a node of a copy without removing the mark, which it doesn't know.
 #[test]
 fn a_node_with_the_mark_starts_and_loses_it() {
