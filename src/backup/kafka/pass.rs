@@ -170,7 +170,8 @@ impl<'a> KafkaPass<'a> {
         let old = OldLogs { session, catalog, saved: &self.saved };
         if !self.has_finished_once {
             old.check_unused()?;
-            session.own(session.backup.begin_kafka_run(&|topic| session.options.selects(topic)))?;
+            session.own(session.backup.forget_final(&|topic| session.options.selects(topic)))?;
+            session.own(session.backup.mark_kafka_copy())?;
         }
         for topic in std::mem::take(&mut listing.topics) {
             match old.make_way_for(&topic, outcome) {

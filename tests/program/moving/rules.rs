@@ -321,4 +321,18 @@ fn a_topic_is_restored_without_a_gap_only_after_its_final_run() {
         moving.backup(flags).success();
         assert_eq!(restored_ends(), ends, "{flags}");
     }
+
+    // A run of version 0.1.9 sets no mark, and leaves the notes of an earlier final run.
+    let notes = moving.destination().join("logs/final-ends");
+    moving.backup("--final").success();
+    let outdated = std::fs::read(&notes).expect("a file");
+    moving.fill("orders", 1);
+    moving.backup("").success();
+    moving.unmark();
+    std::fs::write(&notes, outdated).expect("written");
+    assert_eq!(restored_ends(), [10_000_006, 5]);
+
+    // A copy that only that version has written has no notes.
+    std::fs::remove_file(&notes).expect("removed");
+    assert_eq!(restored_ends(), [10_000_006, 10_000_005]);
 }

@@ -29,8 +29,6 @@ pub(crate) struct AsOf {
     pub(crate) only: Option<LogName>,
     /// The logs that the source no longer has, and that the copy still has.
     pub(crate) deleted: BTreeSet<LogName>,
-    /// In a copy of Kafka: the topics whose last run had `--final`, and has succeeded.
-    pub(crate) final_topics: BTreeSet<LogName>,
     /// Whether the source has stored users or ACL rules, which no copy gets.
     pub(crate) has_stored_access: bool,
     pub(crate) hidden: HiddenLogs,
@@ -64,7 +62,6 @@ impl AsOf {
         lines.extend(self.last_pass_us.map(|time| format!("last-pass {time}\n")));
         lines.extend(self.stalled.iter().map(|log| format!("stalled {log}\n")));
         lines.extend(self.excluded.iter().map(|log| format!("excluded {log}\n")));
-        lines.extend(self.final_topics.iter().map(|topic| format!("final {topic}\n")));
         lines.extend(self.only.iter().map(|log| format!("only {log}\n")));
         lines.extend(self.deleted.iter().map(|log| format!("deleted {log}\n")));
         match self.hidden {
@@ -93,7 +90,6 @@ impl AsOf {
                 "last-pass" => as_of.last_pass_us = Some(value.parse().ok()?),
                 "stalled" => as_of.stalled.extend([LogName::new(value).ok()?]),
                 "excluded" => as_of.excluded.extend([LogName::new(value).ok()?]),
-                "final" => as_of.final_topics.extend([LogName::new(value).ok()?]),
                 "only" => as_of.only = Some(value.parse().ok()?),
                 "deleted" => as_of.deleted.extend([LogName::new(value).ok()?]),
                 "stored-access" => as_of.has_stored_access = value.parse().ok()?,

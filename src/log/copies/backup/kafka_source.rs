@@ -1,11 +1,12 @@
 //! The file `kafka-source`: which Kafka cluster a backup copies, and how far each copy has come.
-//! `docs/internals/format-kafka-backup.md` specifies its bytes.
+//! The file `logs/final-ends` has their ends after `--final`. `docs/internals/format-kafka-backup.md` specifies both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use super::BackupDir;
 use super::as_of::AsOf;
+use super::source_starts::{read_notes, write_notes};
 use crate::log::base::format::item::{self, FileKind};
 use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader};
 use crate::log::base::system::dir::KAFKA_SOURCE_FILE;
@@ -14,7 +15,12 @@ use crate::log::base::types::{LogError, LogId, LogName, Offset};
 use crate::log::catalog::codec::repeated;
 use crate::log::handles::catalog_reader::CatalogReader;
 
-/// The content of the file.
+const FINAL_ENDS_FILE: &str = "final-ends";
+
+/// The end of each log whose last run had `--final`, and has succeeded.
+type FinalEnds = BTreeMap<LogId, Offset>;
+
+/// The content of the file `kafka-source`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct KafkaSource {
     /// Empty if the cluster doesn't tell its id.
@@ -82,32 +88,52 @@ impl CatalogReader {
         self.file.folder.is_of_kafka()
     }
 
-    /// The topics of which this directory is the final copy from Kafka, and so lacks no record.
+    /// The topics of which this directory is the final copy from Kafka, and so lacks no record. The ends are compared,
+    /// because version 0.1.9 continues a copy without removing its notes.
     pub(crate) fn final_topics(&self) -> Result<BTreeSet<LogName>, LogError> {
         if !self.is_of_kafka() || !self.is_unserved_backup() {
             return Ok(BTreeSet::new());
         }
-        match self.as_of() {
-            Some(as_of) => Ok(as_of.final_topics),
-            None => Ok(self.load()?.topic_names()),
+        let ends = self.final_ends()?;
+        let catalog = self.load()?;
+        let mut topics = catalog.topic_names();
+        for log in catalog.logs().filter(|log| !log.name.is_default()) {
+            let ends_at = |end: &Offset| self.read(log).is_ok_and(|it| it.append_offset() == *end);
+            if !ends.get(&log.id).is_some_and(ends_at) {
+                topics.remove(&log.name.topic_name());
+            }
         }
+        Ok(topics)
+    }
+
+    /// A damaged line is skipped, so that its log isn't final.
+    fn final_ends(&self) -> Result<FinalEnds, LogError> {
+        let parse_line = |line: &str| -> Option<(LogId, Offset)> {
+            let mut words = line.split(' ');
+            Some((LogId::parse(words.next()?)?, words.next()?.parse().ok()?))
+        };
+        Ok(read_notes(&self.file.folder, FINAL_ENDS_FILE)?.lines().filter_map(parse_line).collect())
     }
 }
 
 impl BackupDir {
-    /// Marks the directory as a copy, before a run changes the topics that it `covers`.
-    pub(crate) fn begin_kafka_run(
-        &self,
-        covers: &dyn Fn(&LogName) -> bool,
-    ) -> Result<(), LogError> {
-        let reader = self.logs.catalog();
-        let mut final_topics = reader.final_topics()?;
-        final_topics.retain(|topic| !covers(topic));
-        let as_of = AsOf { final_topics, ..AsOf::default() };
-        if self.as_of().as_ref() != Some(&as_of) {
-            self.put_as_of(&as_of)?;
+    /// Marks the directory as a copy, before a run changes it.
+    pub(crate) fn mark_kafka_copy(&self) -> Result<(), LogError> {
+        if self.as_of().is_none() {
+            self.put_as_of(&AsOf::default())?;
         }
-        reader.file.folder.forget_served()
+        self.logs.catalog().file.folder.forget_served()
+    }
+
+    /// Forgets that the topics which a run `covers` were final, before that run changes them.
+    pub(crate) fn forget_final(&self, covers: &dyn Fn(&LogName) -> bool) -> Result<(), LogError> {
+        let reader = self.logs.catalog();
+        let old = reader.final_ends()?;
+        let catalog = reader.load()?;
+        let others = catalog.logs().filter(|log| !covers(&log.name.topic_name()));
+        let kept =
+            FinalEnds::from_iter(others.filter_map(|log| Some((log.id, *old.get(&log.id)?))));
+        if kept == old { Ok(()) } else { self.put_final_ends(&kept) }
     }
 
     /// Notes that the topics which a run `covers` are final. If those are all, the directory ceases to be a copy.
@@ -116,13 +142,24 @@ impl BackupDir {
         covers: &dyn Fn(&LogName) -> bool,
     ) -> Result<(), LogError> {
         let reader = self.logs.catalog();
-        let topics = reader.load()?.topic_names();
-        if topics.iter().all(covers) {
-            return reader.file.folder.remove_copy_time();
+        let catalog = reader.load()?;
+        let mut ends = reader.final_ends()?;
+        for log in catalog.logs() {
+            if !log.name.is_default() && covers(&log.name.topic_name()) {
+                ends.insert(log.id, reader.read(log)?.append_offset());
+            }
         }
-        let mut final_topics = reader.final_topics()?;
-        final_topics.extend(topics.into_iter().filter(|topic| covers(topic)));
-        self.put_as_of(&AsOf { final_topics, ..AsOf::default() })
+        self.put_final_ends(&ends)?;
+
+        if catalog.topic_names().iter().all(covers) {
+            reader.file.folder.remove_copy_time()?;
+        }
+        Ok(())
+    }
+
+    fn put_final_ends(&self, ends: &FinalEnds) -> Result<(), LogError> {
+        let lines = ends.iter().map(|(id, end)| format!("{id} {end}\n"));
+        write_notes(&self.logs.catalog().file.folder, FINAL_ENDS_FILE, lines)
     }
 
     /// `None` unless this is a backup of Kafka.
