@@ -6,7 +6,7 @@ use super::summary::{ComparedGroup, ComparedTopic, Comparison};
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::session::Session;
-use crate::log::GroupChange;
+use crate::log::{GroupChange, LogName};
 use crate::text::words::{named, quoted};
 
 /// The topic of a schema registry, whose records the copy needs although its name is like a provider's.
@@ -46,13 +46,15 @@ fn exclusion(comparison: &Comparison) -> Option<String> {
     Some(format!("if only your provider uses {topics}, add {flags}"))
 }
 
-/// Names the topics that the copy has from earlier runs, and that this run has neither copied nor checked.
+/// Names the topics that keep a server from starting on the copy: this run has left them out, and they aren't final.
 pub(crate) fn note_left_out(session: &Session<'_>) -> Result<(), BackupError> {
-    let catalog = session.own(session.backup.catalog())?;
-    let left_out =
-        catalog.logs().filter(|log| !log.name.is_default() && !session.options.selects(&log.name));
-    let names = BTreeSet::from_iter(left_out.map(|log| log.name.topic()));
-    if let Some(topics) = named("topic", &Vec::from_iter(names)) {
+    if session.backup.as_of().is_none() {
+        return Ok(());
+    }
+    let final_topics = session.own(session.backup.final_topics())?;
+    let mut names = session.own(session.backup.catalog())?.topic_names();
+    names.retain(|topic| !session.options.selects(topic) && !final_topics.contains(topic));
+    if let Some(topics) = named("topic", &Vec::from_iter(names.iter().map(LogName::as_str))) {
         session.observer.note(&format!(
             "{topics}: left out of this run, so the copy may be out of date. To serve it all the same, run \
              `proglog -d {} promote --yes --skip-offsets 0`",

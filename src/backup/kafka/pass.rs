@@ -171,7 +171,9 @@ impl<'a> KafkaPass<'a> {
         if !self.has_finished_once {
             old.check_unused()?;
             session.own(session.backup.forget_final(&|topic| session.options.selects(topic)))?;
-            session.own(session.backup.mark_kafka_copy())?;
+            if !old.is_in_production() {
+                session.own(session.backup.mark_kafka_copy())?;
+            }
         }
         for topic in std::mem::take(&mut listing.topics) {
             match old.make_way_for(&topic, outcome) {

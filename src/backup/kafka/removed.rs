@@ -43,6 +43,17 @@ impl OldLogs<'_> {
         Err(KafkaCopyError::Changed { log: first.clone(), other_topics, backup }.into())
     }
 
+    /// Whether the directory has no mark, and logs that the run leaves out may have records of their own. A mark would
+    /// keep its server from starting, and no run with `--final` could remove it.
+    pub(super) fn is_in_production(&self) -> bool {
+        let Session { backup, options, .. } = self.session;
+        let logs = self.catalog.logs().filter(|log| !log.name.is_default());
+        let mut others = logs.filter(|log| !options.selects(&log.name));
+        backup.as_of().is_none()
+            && (backup.has_default_records()
+                || others.any(|log| self.check_unchanged(log).is_err()))
+    }
+
     /// Fails if the backup has logs under the topic's name that aren't its copies. With `--prune`, the copies of an
     /// older topic are set aside instead.
     pub(super) fn make_way_for(

@@ -300,6 +300,34 @@ fn only_a_final_run_of_all_topics_lets_the_copy_have_a_writer() {
 }
 
 #[test]
+fn a_move_topic_by_topic_needs_no_promotion() {
+    let moving = copied();
+    moving.backup("--final --log orders").success();
+    let last = moving.backup("--final --log returns");
+    assert!(!last.stderr.contains("promote"), "{}", last.stderr);
+    last.success();
+    moving.in_copy("append");
+}
+
+#[test]
+fn a_run_for_another_topic_leaves_a_directory_in_production() {
+    let mut moving = copied();
+    moving.backup("--final").success();
+    produce(&mut moving.serve(&[]), "orders", &[Record::of(b"after the move")]);
+    assert!(moving.copy.end(0, Signal::TERM));
+
+    moving.create("later", &[]);
+    moving.fill("later", 1);
+    for flags in ["--log later", "--log later --final"] {
+        let output = moving.backup(flags);
+        assert!(!output.stderr.contains("promote"), "{}", output.stderr);
+        output.success();
+        moving.in_copy("append");
+    }
+    assert_eq!(["orders", "later"].map(|log| moving.copied_offsets(log).len()), [6, 1]);
+}
+
+#[test]
 fn a_topic_is_restored_without_a_gap_only_after_its_final_run() {
     let moving = copied();
     let server = block_on(Servers::standalone(&[]));

@@ -117,6 +117,10 @@ impl CatalogReader {
 }
 
 impl BackupDir {
+    pub(crate) fn final_topics(&self) -> Result<BTreeSet<LogName>, LogError> {
+        self.logs.catalog().final_topics()
+    }
+
     /// Marks the directory as a copy, before a run changes it.
     pub(crate) fn mark_kafka_copy(&self) -> Result<(), LogError> {
         if self.as_of().is_none() {
@@ -136,7 +140,7 @@ impl BackupDir {
         if kept == old { Ok(()) } else { self.put_final_ends(&kept) }
     }
 
-    /// Notes that the topics which a run `covers` are final. If those are all, the directory ceases to be a copy.
+    /// Notes that the topics which a run `covers` are final. Once all are, the directory ceases to be a copy.
     pub(crate) fn finish_kafka_move(
         &self,
         covers: &dyn Fn(&LogName) -> bool,
@@ -151,7 +155,7 @@ impl BackupDir {
         }
         self.put_final_ends(&ends)?;
 
-        if catalog.topic_names().iter().all(covers) {
+        if reader.final_topics()? == catalog.topic_names() {
             reader.file.folder.remove_copy_time()?;
         }
         Ok(())
