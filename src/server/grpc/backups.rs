@@ -84,7 +84,11 @@ async fn hides_logs(service: &LogService, catalog: &Catalog, caller: &Caller) ->
         return false;
     }
     let Ok(log) = service.logs.get(&default, None).await else { return true };
-    !log.latest_info().await.is_ok_and(|info| info.lowest == log.append_offset())
+    let Ok(info) = log.latest_info().await else { return true };
+    let Ok(logs) = service.logs.set() else { return true };
+    // A promotion leaves a gap even in an empty log.
+    let Ok(summary) = logs.describe(&default, None).await else { return true };
+    summary.gaps.skip(info.lowest) < log.append_offset()
 }
 
 /// The messages for one log. The first has its numbers, and each has some of its cursors.

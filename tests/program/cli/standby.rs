@@ -11,7 +11,7 @@ use proglog::testing::private_methods::*;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::broker::support::Guarded;
+use crate::broker::support::{Guarded, block_on};
 use crate::cli::logs::assert_fails;
 use crate::cli::support::{Place, promote};
 use crate::servers::Servers;
@@ -333,6 +333,27 @@ fn a_backup_of_everything_fails_while_the_acl_hides_a_topic() {
     back_up("copy --visible-only").success();
     assert!(time(&place, "copy") > whole);
     place.run_bare("-d copy promote --yes").success();
+}
+
+#[test]
+fn the_gap_of_a_promotion_does_not_make_an_empty_default_log_count_as_hidden() {
+    let place = Place::new();
+    place.run("topics create orders").success();
+    let policy = "p, root, *, produce\np, backup, orders, consume\n";
+    let server = Guarded::start_by(policy, |flags| {
+        let mut servers = Servers::stopped_standalone(flags);
+        let dir = servers.log_dir(0);
+        place.run(&format!("backup {}", dir.display())).success();
+        place.run_bare(&format!("-d {} promote --yes", dir.display())).success();
+        servers.start_one(0);
+        block_on(servers.wait_for_status(0, "/readyz", 200));
+        servers
+    });
+    let back_up = || place.run_bare(&format!("backup copy {}", server.flags("backup")));
+    back_up().success();
+
+    place.run_with(&format!("append {}", server.flags("root")), b"hidden\n").success();
+    assert_fails(back_up(), 1, "--visible-only");
 }
 
 #[test]
