@@ -74,11 +74,15 @@ impl BackupPass<'_> {
         if self.options.is_restore || copy.offsets().start <= start {
             return Ok(());
         }
-        // Only bounds tell a truncation from a loss of files.
-        if copy.has_bounds() && self.begun_at(log, copy)? <= start {
-            return Ok(());
+        // Only bounds tell a truncation from a loss of files. Once they have had the source's start, they decide.
+        if copy.has_bounds() {
+            let expected = self.own(self.backup.expected_start(log.id))?;
+            if expected.is_some_and(|it| it <= start) || self.begun_at(log, copy)? <= start {
+                return Ok(());
+            }
         }
-        self.own(copy.expect_start(start))
+        self.own(copy.expect_start(start))?;
+        self.own(self.backup.note_expected_start(log.id, start))
     }
 
     /// Returns the failure for the records that a copy lacks before its start, or warns of them. The source's `bounds`

@@ -354,6 +354,23 @@ fn every_command_sees_a_late_start_until_it_is_accepted_or_the_source_has_remove
 }
 
 #[test]
+fn the_truncation_that_verify_names_ends_a_late_start() {
+    for log in LOGS {
+        let place = filled();
+        place.run("backup older").success();
+        place.run(&format!("truncate --log {log} --before 4")).success();
+        place.run("backup copy").success();
+        restore(&place, "older");
+        assert_lack(&place, log, true);
+
+        let notes = place.run_bare("-d copy verify --all").stderr;
+        let hint = notes.split('`').find(|it| it.starts_with("proglog truncate")).expect("a hint");
+        place.run_bare(hint.trim_start_matches("proglog ")).success();
+        (0..2).for_each(|_| assert_lack(&place, log, false));
+    }
+}
+
+#[test]
 fn a_backup_without_its_first_segment_and_its_bounds_lacks_records() {
     for log in LOGS {
         let place = backed_up();

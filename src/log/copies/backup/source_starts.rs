@@ -31,6 +31,9 @@ pub(crate) struct SourceStart {
     /// Where the copy began when a run last found that it lacks nothing at its start, or where its source began then,
     /// if that is lower.
     begun_at: Offset,
+    /// The source's earlier start, if a run has since stored that in the copy's bounds. Bounds that begin later again
+    /// show that the owner has truncated the copy.
+    expected_at: Option<Offset>,
 }
 
 type SourceStarts = BTreeMap<LogId, SourceStart>;
@@ -41,11 +44,13 @@ fn parse_line(line: &str) -> Option<(LogId, SourceStart)> {
     let offset = words.next()?.parse().ok()?;
     let gap_start = words.next()?.parse().ok()?;
     let begun_at = words.next().and_then(|word| word.parse().ok()).unwrap_or_default();
-    Some((id, SourceStart { offset, gap_start, begun_at }))
+    let expected_at = words.next().and_then(|word| word.parse().ok());
+    Some((id, SourceStart { offset, gap_start, begun_at, expected_at }))
 }
 
 fn line_of(id: LogId, start: &SourceStart) -> String {
-    format!("{id} {} {} {}\n", start.offset, start.gap_start, start.begun_at)
+    let expected_at = start.expected_at.map(|offset| format!(" {offset}")).unwrap_or_default();
+    format!("{id} {} {} {}{expected_at}\n", start.offset, start.gap_start, start.begun_at)
 }
 
 fn load(folder: &LogsFolder) -> Result<SourceStarts, LogError> {
@@ -105,7 +110,9 @@ impl BackupDir {
         }
         self.change_source_starts(|noted| {
             for (id, offset) in starts {
-                noted.entry(*id).or_default().begun_at = *offset;
+                let start = noted.entry(*id).or_default();
+                start.begun_at = *offset;
+                start.expected_at = None;
             }
         })
     }
@@ -114,6 +121,17 @@ impl BackupDir {
     pub(crate) fn begun_at(&self, id: LogId) -> Result<Offset, LogError> {
         let noted = load(&self.logs.catalog().file.folder)?;
         Ok(noted.get(&id).map_or(Offset(0), |start| start.begun_at))
+    }
+
+    /// Notes that the bounds of a copy durably expect its source's earlier `start`.
+    pub(crate) fn note_expected_start(&self, id: LogId, start: Offset) -> Result<(), LogError> {
+        self.change_source_starts(|noted| noted.entry(id).or_default().expected_at = Some(start))
+    }
+
+    /// The start that was noted that way, unless a run has since found that the copy lacks nothing.
+    pub(crate) fn expected_start(&self, id: LogId) -> Result<Option<Offset>, LogError> {
+        let noted = load(&self.logs.catalog().file.folder)?;
+        Ok(noted.get(&id).and_then(|start| start.expected_at))
     }
 
     /// Replaces the file atomically and durably, unless nothing changes.
