@@ -43,8 +43,13 @@ pub(crate) fn run(
     match &args.command {
         LogsCommand::List { .. } => {
             let logs = target.summaries()?;
-            if matches!(&logs[..], [only] if only.name.is_default() && only.n_segments == 0) {
-                return Err(log_dir::failure(&context.root).into());
+            // A default log that has only its bounds left is listed with its problem.
+            if let ([only], Some(root)) = (&logs[..], target.root())
+                && only.name.is_default()
+                && only.n_segments == 0
+                && (only.problem.is_none() || !log_dir::is_log(root))
+            {
+                return Err(log_dir::failure(root).into());
             }
             report::print(&logs, context, out)?;
             note_holes(logs.iter().map(|log| &log.name), context);

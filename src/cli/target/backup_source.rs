@@ -26,16 +26,18 @@ impl Target {
         Target::Directory(Directory::to_restore(root, reader, undeleted))
     }
 
-    /// Tells a default log that has lost all segments, and has only its bounds left, from a directory without a log.
-    fn explain_absence(&self, log: &LogEntry, failure: Failure) -> Failure {
-        let is_absent = log.name.is_default() && failure.code == StableCode::NoSuchLog;
-        match self.root() {
-            Some(root) if is_absent && log_dir::is_log(root) => {
-                let message =
-                    format!("the segments of the default log are missing from {}", root.display());
-                Failure::new(StableCode::LogMissing, message).hint("put those files back")
+    /// Fails for a default log that has only its bounds left, as opening does for a named one. A copy then stays as it
+    /// is, instead of getting a gap.
+    fn check_has_segments(&self, log: &LogEntry) -> Result<(), Failure> {
+        match self {
+            Target::Directory(dir)
+                if log.name.is_default() && dir.reader(log)?.has_lost_all_segments() =>
+            {
+                let root = dir.root.display();
+                let message = format!("the segments of the default log are missing from {root}");
+                Err(Failure::new(StableCode::LogMissing, message).hint("put those files back"))
             }
-            _ => failure,
+            _ => Ok(()),
         }
     }
 
@@ -116,8 +118,8 @@ impl Source for Target {
     }
 
     fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, BackupError> {
-        let bounds =
-            self.bounds(log, seen).map_err(|failure| self.explain_absence(log, failure))?;
+        let bounds = self.bounds(log, seen)?;
+        self.check_has_segments(log)?;
         // The files of a node may still have truncated records, which the catalog's `trimmed_to` leaves out.
         // The catalog is read last, since a server changes it before it evicts.
         // The default log can be read without a catalog, and then has no evicted records.

@@ -90,6 +90,8 @@ struct LastRefresh {
 struct DirectoryState {
     has_writer: bool,
     has_outcomes: bool,
+    /// Tells a log that has lost all segments from an empty directory, which needs no examination.
+    has_bounds: bool,
     segments: Vec<SegmentFiles>,
     newest_lengths: [u64; 2],
     newest_store: Option<FileId>,

@@ -237,3 +237,15 @@ fn append_fails_if_its_store_is_deleted_and_the_next_one_continues() {
         assert_eq!(scene.run("whole", "append --print-offsets", 1).success(), next);
     }
 }
+
+#[test]
+fn a_default_log_without_segments_is_missing_for_a_backup_until_a_truncation_accepts_that() {
+    let scene = Scene::new("@default").appended("whole");
+    scene.lose(&[0, 2, 4]);
+    let said = scene.run("trial", "backup new", 0);
+    assert!(said.stderr.contains("the segments of the default log are missing"), "{}", said.stderr);
+
+    scene.run("trial", "truncate --before end", 0).success();
+    scene.run("trial", "verify", 0).success();
+    assert_eq!(scene.run("trial", "append --print-offsets", 1).success(), "6\n");
+}

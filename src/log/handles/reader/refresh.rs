@@ -40,6 +40,12 @@ impl LogReader {
         MissingFiles::of(&self.view, &self.recovery())
     }
 
+    /// Whether the last refresh has found no file of any segment, although the log should have some.
+    pub(crate) fn has_lost_all_segments(&self) -> bool {
+        let last = self.last.lock();
+        last.state.segments.is_empty() && !last.recovery.damage.is_empty()
+    }
+
     fn refresh_segments(&self, last: &mut LastRefresh) -> Result<(), LogError> {
         let next_before = self.view.append_offset();
         let mut state = self.directory_state()?;
@@ -90,14 +96,21 @@ impl LogReader {
     /// files, and the lengths of the newest two.
     fn directory_state(&self) -> Result<DirectoryState, LogError> {
         let has_writer = self.look_for_writer()?;
-        let Listing { segments, has_outcomes, .. } = self.dir.list()?;
+        let Listing { segments, has_outcomes, has_bounds, .. } = self.dir.list()?;
         let newest = segments.last().map_or(Offset(0), |files| files.base);
         let paths = [self.dir.store_path(newest), self.dir.index_path(newest)];
         let files = paths.map(|path| self.dir.fs.open(&path, Access::Read).ok());
         let len = |file: &Option<Arc<dyn StorageFile>>| file.as_ref()?.len().ok();
         let newest_lengths = [&files[0], &files[1]].map(|file| len(file).unwrap_or(0));
         let newest_store = files[0].as_ref().and_then(|store| store.id().ok().flatten());
-        Ok(DirectoryState { has_writer, has_outcomes, newest_lengths, newest_store, segments })
+        Ok(DirectoryState {
+            has_writer,
+            has_outcomes,
+            has_bounds,
+            newest_lengths,
+            newest_store,
+            segments,
+        })
     }
 
     /// Extends the last segment by what its writer has committed since the last refresh. Returns `false` if all
