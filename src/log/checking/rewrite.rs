@@ -68,7 +68,7 @@ pub(in crate::log) fn rewrite_damaged(
 }
 
 /// Writes a gap after the segments of a closed log. Recovery writes its index.
-pub(super) fn write_gap(dir: &LogDir, offsets: Range<Offset>) -> Result<(), LogError> {
+pub(in crate::log) fn write_gap(dir: &LogDir, offsets: Range<Offset>) -> Result<(), LogError> {
     write_empty_pack(dir, offsets.start, |pack| {
         pack.extend_to(offsets.end);
         Ok(())

@@ -10,6 +10,7 @@ use crate::log::base::system::dir::{Listing, LogDir};
 use crate::log::base::system::fs::StorageFile;
 use crate::log::base::types::{CommitPolicy, LogConfig, LogError, Offset};
 use crate::log::catalog::LogsFolder;
+use crate::log::checking::rewrite::write_gap;
 use crate::log::log::Log;
 use crate::log::single::bounds::{Bounds, create_empty_segment};
 use crate::log::single::opening::inventory::{
@@ -37,7 +38,13 @@ impl Log {
         }
 
         dir.remove_producers()?;
-        create_empty_segment(dir, bounds.safe_end())?;
+        // After a crash the end is unknown. The offsets that may never have had a record become a gap, not a loss.
+        let unknown = bounds.least_end()..bounds.safe_end();
+        if unknown.is_empty() {
+            create_empty_segment(dir, unknown.end)?;
+        } else {
+            write_gap(dir, unknown)?;
+        }
         Ok(true)
     }
 

@@ -249,3 +249,15 @@ fn a_default_log_without_segments_is_missing_for_a_backup_until_a_truncation_acc
     scene.run("trial", "verify", 0).success();
     assert_eq!(scene.run("trial", "append --print-offsets", 1).success(), "6\n");
 }
+
+#[test]
+fn append_leaves_a_gap_after_a_kill_and_the_loss_of_all_segments() {
+    let scene = Scene::new("@default").served(Signal::KILL);
+    scene.lose(&[0, 2, 4]);
+    scene.run("trial", "append", 1).success();
+
+    // A reader that had all six records continues with the new one.
+    assert_eq!(scene.run("trial", "read --offset 6", 0).success().lines().count(), 1);
+    let found = scene.run("trial", "verify", 0).stdout;
+    assert!(found.contains("not including, 5 are missing"), "{found}");
+}
