@@ -2,8 +2,8 @@
 //!
 //! 1. As long as the catalog has no baselines, each leader takes its own at the start of its term, and keeps them in
 //!    memory. Only a log with records in packs without a count gets one, and its limit is then a legacy one.
-//! 2. Once some log is packed or has a size limit, the leader stores the baselines. The packer waits for that, because
-//!    its new packs have counts, and would hide the old ones from the next leader.
+//! 2. Once there is a bucket, or some log is packed or has a size limit, the leader stores the baselines. The packer
+//!    waits for that, because its new packs have counts, and would hide the old ones from the next leader.
 //! 3. From then on, it stores each change of a legacy limit, and of what the records of a log wait for.
 //!
 //! Until step 2, each server notes in its own memory what the records wait for, since any node may lead next.
@@ -114,12 +114,14 @@ impl BaselineKeeper {
         log.settings.size_limit(self.default_limit)
     }
 
-    /// Whether any log is a reason to store the baselines.
+    /// Whether there is a reason to store the baselines. A bucket is one, since records that were evicted without
+    /// baselines later pass for packs without a count.
     fn needs_baselines(&self, table: &dyn LogTable, catalog: &Catalog) -> bool {
         let compresses = table.does_any_member_compress();
-        catalog
-            .logs()
-            .any(|log| is_packed(catalog, log, compresses) || self.limit_of(log).is_some())
+        table.bucket().is_some()
+            || catalog
+                .logs()
+                .any(|log| is_packed(catalog, log, compresses) || self.limit_of(log).is_some())
     }
 
     fn follow_limits(&self, mut baselines: Baselines, catalog: &Catalog) -> Baselines {

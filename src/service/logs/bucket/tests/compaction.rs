@@ -198,3 +198,13 @@ async fn a_compacted_log_is_uploaded_anew_if_one_of_its_packs_is_lost() {
     scene.flush().await;
     assert_eq!(scene.restore().await.read("a").await, numbers(2..10));
 }
+
+/// Without stored baselines, a later size limit of a packed log would take its evicted records for old packs.
+#[tokio::test]
+async fn a_server_with_a_bucket_stores_its_baselines_before_any_log_is_packed() {
+    let scene = Scene::evicted().await;
+    until("the baselines are stored", async || scene.catalog().baselines.is_some()).await;
+    let catalog = scene.catalog();
+    let id = catalog.get(&name("a")).unwrap().id;
+    assert!(catalog.baselines.as_ref().unwrap().get(id).is_none());
+}
