@@ -23,6 +23,7 @@ use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::{LogReader, Writers};
 use crate::log::log::Log;
 use crate::log::single::bounds::Bounds;
+use crate::log::single::opening::inventory::find_lost_start;
 use crate::log::single::transactions::Outcomes;
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
@@ -115,6 +116,25 @@ impl CatalogReader {
         let dir = self.file.folder.log_dir(&log.name, log.id);
         let is_new = matches!(dir.fs.identify(&dir.store_path(Offset(0))), Ok((_, 0)));
         !is_new && !Bounds::is_end_saved(&dir)
+    }
+
+    /// The offsets that a log has lost since its oldest segment began at `oldest`, unless they are below `deleted_to`.
+    /// This takes one system call while that segment is there. A writer raises the bounds before it removes a segment,
+    /// so retention never looks like a loss.
+    pub(crate) fn newly_lost_start(
+        &self,
+        log: &LogEntry,
+        oldest: Offset,
+        deleted_to: Offset,
+    ) -> Result<Option<Range<Offset>>, LogError> {
+        let dir = self.file.folder.log_dir(&log.name, log.id);
+        if dir.fs.identify(&dir.store_path(oldest)).is_ok() {
+            return Ok(None);
+        }
+        match dir.list()?.segments.iter().find(|files| files.has_store) {
+            Some(first) => find_lost_start(&dir, first.base, deleted_to),
+            None => Ok(None),
+        }
     }
 
     /// Saves the start of a log that has several segments and no bounds. Nobody may open it for writing meanwhile.

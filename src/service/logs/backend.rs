@@ -218,6 +218,11 @@ pub(crate) trait LogTable: Send + Sync {
     /// Returns the `ids` of the logs that a user has deleted, as far as this server has recorded that.
     fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError>;
 
+    /// The offsets that a standalone log has lost at its start since it was opened, as far as its directory shows that.
+    fn newly_lost_start(&self, _entry: &LogEntry, _log: &dyn ServedLog) -> Option<Range<Offset>> {
+        None
+    }
+
     /// The server's bucket, if it runs with one. Never blocks.
     fn bucket(&self) -> Option<&Arc<ServedBucket>>;
 

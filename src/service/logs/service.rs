@@ -326,7 +326,10 @@ pub(super) fn summary(
 ) -> Option<LogSummary> {
     match table.log(entry) {
         Ok(log) => {
-            let lost_start = || Some(LogSummary::lost_start_problem(log.lost_start()?.start));
+            let lost_start = || {
+                let lost = log.lost_start().or_else(|| table.newly_lost_start(entry, &*log))?;
+                Some(LogSummary::lost_start_problem(lost.start))
+            };
             let problem = log.problem().map(|problem| problem.to_string()).or_else(lost_start);
             let summary =
                 LogSummary::of(entry, &log.segments(), problem).with_waiting_retention(catalog);

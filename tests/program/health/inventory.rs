@@ -261,3 +261,26 @@ fn append_leaves_a_gap_after_a_kill_and_the_loss_of_all_segments() {
     let found = scene.run("trial", "verify", 0).stdout;
     assert!(found.contains("not including, 5 are missing"), "{found}");
 }
+
+#[test]
+fn a_server_shows_a_start_that_is_lost_while_it_runs_but_no_truncation() {
+    let scene = Scene::new("orders");
+    scene.run("whole", "topics create orders --segment-bytes 1KiB", 0).success();
+    let scene = scene.appended("whole");
+    let folder = scene.segments_in("whole");
+    let server = scene.serve("whole");
+    let run = |words: &str| scene.run("", &format!("{words} --server {}", server.grpc), 0);
+    let reports = || {
+        ["topics describe orders", "logs list"].map(|words| {
+            let said = run(words);
+            (said.stdout + said.stderr.as_str()).contains("oldest segments are missing")
+        })
+    };
+
+    run("truncate --before 2 LOG").success();
+    assert_eq!(reports(), [false, false]);
+    for name in ["2.store", "2.index"] {
+        fs::remove_file(folder.join(name)).expect("removed");
+    }
+    assert_eq!(reports(), [true, true]);
+}

@@ -3,7 +3,7 @@
 //! Invariant: a deleted log has no slot, and is closed before its directory is removed.
 
 use std::collections::HashMap;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogReader,
-    LogSettings, Release, TopicAction, TopicChange, overlap_syncs,
+    LogSettings, Offset, Release, TopicAction, TopicChange, overlap_syncs,
 };
 use crate::service::standalone::local::slot::{Slot, SlotOwner};
 use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};
@@ -314,6 +314,11 @@ impl LogTable for Slots {
 
     fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
         self.directory.logs.catalog().deleted_among(ids)
+    }
+
+    fn newly_lost_start(&self, entry: &LogEntry, log: &dyn ServedLog) -> Option<Range<Offset>> {
+        let reader = self.directory.logs.catalog();
+        reader.newly_lost_start(entry, log.first_local(), log.log_start()).ok()?
     }
 
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {
