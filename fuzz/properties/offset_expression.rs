@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::log::Offset;
+use crate::log::{GapList, Offset};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, resolve};
 use crate::text::time::{display_time, format_rfc3339, parse_duration};
@@ -84,6 +84,7 @@ fn leads_into_the_log(spec: OffsetSpec) {
         append_offset: end,
         offsets_at: &offsets_at,
         end_of_span: None,
+        gaps: &GapList::from_iter([Offset(14)..Offset(16)]),
     };
     if let Ok(range) = resolve(spec, &log) {
         assert!((10..=20).contains(&range.from.0), "{spec:?} starts outside of the log");

@@ -2,7 +2,7 @@
 
 use super::offset_spec::OffsetSpec;
 use super::time_point::TimePoint;
-use crate::log::{LogError, Offset};
+use crate::log::{GapList, LogError, Offset};
 
 /// The offsets of a log by which a range is resolved.
 pub(crate) struct ReadBounds<'a> {
@@ -14,6 +14,8 @@ pub(crate) struct ReadBounds<'a> {
     pub(crate) offsets_at: &'a [Offset],
     /// The offset at the range's [end time](OffsetSpec::end_time), after the damaged records that may be older.
     pub(crate) end_of_span: Option<Offset>,
+    /// The log's gaps. Only [`OffsetSpec::Newest`] needs them.
+    pub(crate) gaps: &'a GapList,
 }
 
 /// A range of offsets. `to` isn't part of it; without it, the range ends with the log.
@@ -26,7 +28,7 @@ pub(crate) struct ReadRange {
 /// Resolves `spec` for a log. An offset in numbers has to be in the log, or be its append offset: a reader that has all
 /// records asks for that. All other forms fit any log, and follow its stable offset.
 pub(crate) fn resolve(spec: OffsetSpec, log: &ReadBounds<'_>) -> Result<ReadRange, LogError> {
-    let ReadBounds { start, stable_offset, append_offset, offsets_at, end_of_span } = *log;
+    let ReadBounds { start, stable_offset, append_offset, offsets_at, end_of_span, gaps } = *log;
     let within = |offset: u64| match Offset(offset) {
         offset if (start..=append_offset).contains(&offset) => Ok(offset),
         offset => Err(LogError::OutOfRange { offset, lowest: start, next: stable_offset }),
@@ -37,7 +39,7 @@ pub(crate) fn resolve(spec: OffsetSpec, log: &ReadBounds<'_>) -> Result<ReadRang
         OffsetSpec::End => range(stable_offset, None),
         OffsetSpec::From(offset) => range(within(offset)?, None),
         OffsetSpec::Newest(n_records) => {
-            range(Offset(stable_offset.0.saturating_sub(n_records)).max(start), None)
+            range(gaps.go_back(stable_offset, n_records).max(start), None)
         }
         OffsetSpec::Range { from, to } => range(from.map_or(Ok(start), within)?, to.map(Offset)),
         OffsetSpec::Times { from, to } => {
@@ -64,6 +66,7 @@ pub(crate) fn resolve_in_directory(
         append_offset: log.append_offset(),
         offsets_at: &offsets_at,
         end_of_span: spec.end_time(now_us).map(|time| log.end_at_time(time)).transpose()?,
+        gaps: &log.gaps(),
     };
     match resolve(spec, &bounds) {
         Err(LogError::OutOfRange { offset, .. })
@@ -90,6 +93,7 @@ mod tests {
             append_offset: Offset(20),
             offsets_at: &offsets_at,
             end_of_span: None,
+            gaps: &GapList::default(),
         };
         match resolve(spec, &log) {
             Ok(range) => Some((range.from.0, range.to.map(|to| to.0))),

@@ -11,7 +11,7 @@ use super::stop::{CHECK_INTERVAL, Stop};
 use crate::cli::reporting::failure::Failure;
 use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
 use crate::error::StableCode;
-use crate::log::{LogEntry, LogError, LogName};
+use crate::log::{GapList, LogEntry, LogError, LogName};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, resolve};
 
@@ -81,6 +81,14 @@ impl BlockingClient {
         self.client.log_with_id(&log.name, log.id)
     }
 
+    /// The gaps of a log, if resolving `spec` needs them. They take a request of their own.
+    pub(crate) fn gaps_for(&self, spec: OffsetSpec, log: &LogName) -> Result<GapList, Failure> {
+        match spec {
+            OffsetSpec::Newest(_) => Ok(self.call(self.client.describe_log(log))?.gaps),
+            _ => Ok(GapList::default()),
+        }
+    }
+
     /// Waits for a call, or for a signal.
     pub(crate) fn call<T>(
         &self,
@@ -103,6 +111,7 @@ impl BlockingClient {
 pub(crate) fn resolve_on_server(
     spec: OffsetSpec,
     status: &LogStatus,
+    gaps: &GapList,
     now_us: u64,
 ) -> Result<ReadRange, LogError> {
     let bounds = ReadBounds {
@@ -111,6 +120,7 @@ pub(crate) fn resolve_on_server(
         append_offset: status.append_offset,
         offsets_at: &status.offsets_at,
         end_of_span: spec.end_time(now_us).and(status.end_of_span),
+        gaps,
     };
     resolve(spec, &bounds)
 }

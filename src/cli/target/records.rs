@@ -58,7 +58,7 @@ impl Target {
             Target::Server(server) => {
                 let times = spec.times(now_us);
                 let status = server.call(server.of(log).info(&times))?;
-                resolve_on_server(spec, &status, now_us)?
+                resolve_on_server(spec, &status, &server.gaps_for(spec, &log.name)?, now_us)?
             }
         })
     }

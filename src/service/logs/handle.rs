@@ -33,7 +33,7 @@ use crate::service::{
 pub struct LogHandle {
     /// The id of the log.
     pub id: LogId,
-    name: LogName,
+    pub(super) name: LogName,
     pub(crate) copy: Arc<dyn LogCopy>,
     pub(crate) backend: Arc<dyn Backend>,
 }

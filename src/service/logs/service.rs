@@ -276,6 +276,19 @@ impl Logs {
     }
 }
 
+impl LogHandle {
+    /// The log's gaps, on the disk and among its evicted records.
+    pub(crate) async fn gaps(&self) -> Result<GapList, ServiceError> {
+        let (name, id) = (self.name.clone(), Some(self.id));
+        let logs = Logs { backend: Arc::clone(&self.backend) };
+        logs.query_table(move |table| {
+            let catalog = if is_default(&name, id) { Arc::default() } else { table.catalog()? };
+            Ok(offsets_and_gaps(table, find(&catalog, &name, id)?)?.1)
+        })
+        .await
+    }
+}
+
 impl fmt::Debug for Logs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Logs")

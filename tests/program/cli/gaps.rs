@@ -69,6 +69,22 @@ fn no_count_of_records_includes_a_gap() {
 }
 
 #[test]
+fn the_newest_records_reach_back_past_a_gap() {
+    let place = promoted("");
+    let newest = String::from_iter((98..121).map(|number| format!("{number}\n")));
+    let assert_newest = |flags: &str| {
+        for words in ["--log orders read", "read --topic orders"] {
+            assert_eq!(place.run(&format!("{words} --offset -23{flags}")).success(), newest);
+        }
+    };
+    assert_newest("");
+    assert_eq!(place.run("--log orders read --cursor new --tail 23").success(), newest);
+
+    let server = place.serve();
+    assert_newest(&format!(" --server {}", server.grpc));
+}
+
+#[test]
 fn compaction_and_compression_work_across_a_gap_and_leave_it_as_it_is() {
     let place = promoted("--compact --compress");
     let gap = folder(&place).join("100.store");

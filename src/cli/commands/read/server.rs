@@ -44,7 +44,9 @@ pub(super) fn print(
     let times = args.offset.times(now_us);
     let (server, status) = connect(address, args, &format, context, &times)?;
     let stable_offset = status.next;
-    let range = resolve_on_server(args.offset, &status, now_us).map_err(|error| advise(&error))?;
+    let gaps = server.gaps_for(args.offset, &context.log)?;
+    let range =
+        resolve_on_server(args.offset, &status, &gaps, now_us).map_err(|error| advise(&error))?;
     let scanner: Scanner<'_> =
         &|request, take| request.run_on_server(&server, server.client.clone(), take);
     disorder::note(args, scanner, range.from, status.lowest..stable_offset, context);

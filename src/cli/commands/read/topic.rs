@@ -228,9 +228,7 @@ pub(super) fn select(
         let Range { start, end } = merge.target.offsets(log)?;
         let unread = match spec {
             OffsetSpec::End => end..end,
-            OffsetSpec::Newest(n_records) => {
-                Offset(end.0.saturating_sub(n_records)).max(start)..end
-            }
+            OffsetSpec::Newest(n_records) => log.gaps.go_back(end, n_records).max(start)..end,
             OffsetSpec::Times { .. } => {
                 let range = merge.target.resolve_at(&entry, spec, now_us)?;
                 let from = range.from.max(start);
@@ -241,26 +239,31 @@ pub(super) fn select(
         partitions.push(Partition::new(entry, unread));
     }
     if let OffsetSpec::Newest(n_records) = spec {
-        return keep_newest(partitions, n_records, merge);
+        return keep_newest(topic, partitions, n_records, merge);
     }
     Ok(partitions)
 }
 
 /// Leaves the newest `n_records` of all partitions unread. As for one log, filters select among those.
 fn keep_newest(
+    topic: &TopicSummary,
     mut partitions: Vec<Partition>,
     n_records: u64,
     merge: &Merge<'_>,
 ) -> anyhow::Result<Vec<Partition>> {
     let mut kept = Vec::from_iter(partitions.iter().map(|partition| partition.unread.clone()));
-    let mut n_kept: u128 = kept.iter().map(|range| u128::from(range.end.since(range.start))).sum();
+    let count = |index: usize, offsets: Range<Offset>| {
+        u128::from(topic.logs[index].gaps.n_records(offsets))
+    };
+    let mut n_kept: u128 =
+        kept.iter().enumerate().map(|(index, range)| count(index, range.clone())).sum();
     if n_kept > n_records.into() {
         // Damage is reported only if it is among the records that are printed.
         let context = &Context { quiet: true, ..merge.context.clone() };
         let render = &|_: &RecordRef<'_>, _: u32, _: &mut Vec<u8>| Ok(true);
         let mut skipping = Merge { context, render, filter: None, skips_corrupt: true, ..*merge };
         skipping.run(&mut partitions, |index, offset, _| {
-            n_kept -= u128::from(offset.next().since(kept[index].start));
+            n_kept -= count(index, kept[index].start..offset.next());
             kept[index].start = offset.next();
             Ok(n_kept > n_records.into())
         })?;

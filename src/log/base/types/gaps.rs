@@ -43,6 +43,19 @@ impl GapList {
         gap.map_or(end, |gap| gap.start)
     }
 
+    /// The offset that lies `n_records` before `end` if gaps don't count, or 0.
+    pub(crate) fn go_back(&self, end: Offset, n_records: u64) -> Offset {
+        let (mut at, mut n_left) = (end, n_records);
+        for gap in self.0.iter().rev().filter(|gap| gap.start < end) {
+            let n_after = at.0.saturating_sub(gap.end.0);
+            if n_left <= n_after {
+                break;
+            }
+            (at, n_left) = (gap.start, n_left - n_after);
+        }
+        Offset(at.0.saturating_sub(n_left))
+    }
+
     /// The number of offsets in a range that lie in no gap. Each has a record, unless compaction has removed it.
     pub(crate) fn n_records(&self, offsets: Range<Offset>) -> u64 {
         offsets.end.since(offsets.start) - self.n_offsets(offsets)
@@ -71,6 +84,12 @@ mod tests {
         let gaps = GapList::from_iter([range(10, 20), range(20, 30), range(35, 40)]);
         assert_eq!([9, 10, 29, 30, 35].map(|at| gaps.skip(Offset(at)).0), [9, 30, 30, 30, 40]);
         assert_eq!([0, 10, 11, 30, 31].map(|at| gaps.skip_back(Offset(at)).0), [0, 10, 10, 10, 31]);
+        let back = |end, n_records| gaps.go_back(Offset(end), n_records).0;
+        assert_eq!(
+            [0, 2, 3, 7, 8, 99].map(|n_records| back(42, n_records)),
+            [42, 40, 34, 30, 9, 0]
+        );
+        assert_eq!([back(40, 0), back(40, 1), back(15, 1), back(10, 1)], [40, 34, 9, 9]);
         for (start, end, n_records) in [(0, 50, 25), (15, 37, 5), (12, 18, 0), (50, 45, 0)] {
             assert_eq!(gaps.n_records(range(start, end)), n_records, "{start}..{end}");
         }

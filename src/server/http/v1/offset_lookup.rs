@@ -1,5 +1,6 @@
 //! Finds the range of offsets that the parameter `offset` describes.
 
+use crate::log::GapList;
 use crate::service::{LogHandle, LogInfo, Offset, ServiceError, end_of_span};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, resolve};
@@ -20,8 +21,18 @@ pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange,
 
     let LogInfo { lowest: start, next: stable_offset, .. } = log.latest_info().await?;
     let append_offset = log.append_offset();
-    let bounds =
-        ReadBounds { start, stable_offset, append_offset, offsets_at: &found, end_of_span };
+    let gaps = match spec {
+        OffsetSpec::Newest(_) => log.gaps().await?,
+        _ => GapList::default(),
+    };
+    let bounds = ReadBounds {
+        start,
+        stable_offset,
+        append_offset,
+        offsets_at: &found,
+        end_of_span,
+        gaps: &gaps,
+    };
     Ok(resolve(spec, &bounds)?)
 }
 

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use super::super::context::Context;
 use super::topic_merge::Partition;
-use crate::log::{CatalogError, LogError, LogId};
+use crate::log::{CatalogError, GapList, LogError, LogId};
 use crate::service::{LogInfo, Offset, ScanLimits, ServiceError, end_at_time};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::now_us;
@@ -119,7 +119,7 @@ pub(super) fn check_starts(partitions: &[Partition]) -> Result<(), (ServiceError
     })
 }
 
-/// Leaves only the newest `n_records` offsets of all partitions unread, and reads few records to find them.
+/// Leaves only the newest `n_records` offsets of all partitions unread, without gaps. Reads few records to find them.
 ///
 /// Each partition's start begins at its end, and moves back in steps. Among the records that lie one step back in each
 /// partition, take the newest. Fewer than `step` records of each partition are newer than that one. So while at least
@@ -127,7 +127,11 @@ pub(super) fn check_starts(partitions: &[Partition]) -> Result<(), (ServiceError
 /// with the number that is still wanted, down to a single record.
 async fn keep_newest(partitions: &mut [Partition], n_records: u64) -> Result<(), ServiceError> {
     let lowest = Vec::from_iter(partitions.iter().map(|partition| partition.unread.start));
-    let sizes = partitions.iter().map(|it| it.unread.end.since(it.unread.start));
+    let mut gaps = Vec::new();
+    for partition in &*partitions {
+        gaps.push(partition.log.gaps().await?);
+    }
+    let sizes = partitions.iter().zip(&gaps).map(|(it, gaps)| gaps.n_records(it.unread.clone()));
     if sizes.fold(0, u64::saturating_add) <= n_records {
         return Ok(());
     }
@@ -138,33 +142,40 @@ async fn keep_newest(partitions: &mut [Partition], n_records: u64) -> Result<(),
         let step = (n_wanted / (2 * n_partitions)).max(1);
         let mut candidates = BinaryHeap::new();
         for (index, partition) in partitions.iter().enumerate() {
-            candidates
-                .extend(time_back(partition, step, lowest[index]).await?.map(|time| (time, index)));
+            candidates.extend(
+                time_back(partition, &gaps[index], step, lowest[index])
+                    .await?
+                    .map(|time| (time, index)),
+            );
         }
         while n_wanted >= if step == 1 { 1 } else { step * n_partitions } {
             let Some((_, index)) = candidates.pop() else { return Ok(()) };
             let partition = &mut partitions[index];
-            partition.unread.start = Offset(partition.unread.start.0 - step);
+            partition.unread.start = gaps[index].go_back(partition.unread.start, step);
             n_wanted -= step;
-            candidates
-                .extend(time_back(partition, step, lowest[index]).await?.map(|time| (time, index)));
+            candidates.extend(
+                time_back(partition, &gaps[index], step, lowest[index])
+                    .await?
+                    .map(|time| (time, index)),
+            );
         }
     }
     Ok(())
 }
 
-/// The time of the record that lies `step` offsets before a partition's start; `None` if that is below `lowest`. An
-/// offset without a record has the time of the next record.
+/// The time of the record that lies `step` offsets before a partition's start, not counting gaps; `None` if that is
+/// below `lowest`. An offset without a record has the time of the next record.
 async fn time_back(
     partition: &Partition,
+    gaps: &GapList,
     step: u64,
     lowest: Offset,
 ) -> Result<Option<u64>, ServiceError> {
     let Partition { log, unread, .. } = partition;
-    let Some(offset) = unread.start.0.checked_sub(step).map(Offset).filter(|it| *it >= lowest)
-    else {
+    if gaps.n_records(lowest..unread.start) < step {
         return Ok(None);
-    };
+    }
+    let offset = gaps.go_back(unread.start, step);
     let limits =
         ScanLimits { end: Some(unread.end), max_records: 1, max_bytes: 1, skips_corrupt: true };
     let chunk = log.scan(offset, limits).await?;
