@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use crate::log::base::format::item::{self, FileKind};
 use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{self, Access, StorageFile};
+use crate::log::base::system::fs::{self, Access, FileId, StorageFile};
 use crate::log::base::types::{
     CorruptReason, Corruption, DEFAULT_GAP_OFFSETS, LogError, Offset, Position,
 };
@@ -53,6 +53,8 @@ pub(super) struct OpenBounds {
     pub(super) saved: Option<Bounds>,
     /// The next offset at which the progress is saved.
     pub(super) due_at: Offset,
+    /// The identity of the directory that was opened, if the file system provides one.
+    pub(super) dir_id: Option<FileId>,
 }
 
 impl Bounds {

@@ -284,3 +284,20 @@ fn a_server_shows_a_start_that_is_lost_while_it_runs_but_no_truncation() {
     }
     assert_eq!(reports(), [true, true]);
 }
+
+#[test]
+fn append_leaves_nothing_in_a_directory_that_has_taken_the_place_of_its_own() {
+    let scene = Scene::new("@default");
+    let mut pipe = scene.command("whole", "append --print-offsets").spawn().expect("it starts");
+    let mut input = pipe.stdin.take().expect("its input");
+    let mut output = BufReader::new(pipe.stdout.take().expect("its output"));
+    writeln!(input, "early").expect("written");
+    output.read_line(&mut String::new()).expect("an offset");
+
+    let dir = scene.place.path().join("whole");
+    fs::rename(&dir, scene.place.path().join("old")).expect("renamed");
+    fs::create_dir(&dir).expect("created");
+    drop(input);
+    pipe.wait().expect("its end");
+    assert_eq!(dir.read_dir().expect("a directory").count(), 0);
+}

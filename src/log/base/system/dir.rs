@@ -378,6 +378,11 @@ impl LogDir {
         [self.store_path(base), self.index_path(base)].map(|path| self.fs.identify(&path).ok())
     }
 
+    /// The identity of the directory that is at the path now, if the file system provides one.
+    pub(in crate::log) fn id(&self) -> Option<FileId> {
+        self.fs.identify(&self.path).ok()?.0
+    }
+
     /// Whether a file of a listed segment has been removed since.
     pub(in crate::log) fn was_removed(&self, listed: SegmentFiles) -> Result<bool, LogError> {
         let names = |files: SegmentFiles| (files.base, files.has_store, files.has_index);

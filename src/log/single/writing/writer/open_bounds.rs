@@ -18,8 +18,9 @@ const OFFSETS_BETWEEN_SAVES: u64 = DEFAULT_GAP_OFFSETS / 10;
 impl Writer {
     /// Begins to keep the bounds of a log that should begin at `first`.
     pub(in crate::log) fn begin_bounds(&mut self, first: Offset, has_file: bool) {
-        let due_at = self.next;
-        self.bounds = Some(OpenBounds { first, has_file, saves_end: false, saved: None, due_at });
+        let (due_at, dir_id) = (self.next, self.dir.id());
+        self.bounds =
+            Some(OpenBounds { first, has_file, saves_end: false, saved: None, due_at, dir_id });
         self.renew_bounds();
     }
 
@@ -97,7 +98,8 @@ impl Writer {
     /// Like [`Writer::save_end`] after the active store was lost, so that its offsets aren't used again. The directory
     /// may hold another log by now, which must not get these bounds.
     pub(super) fn save_lost_end(&mut self) {
-        let Some(bounds) = &mut self.bounds else { return };
+        let dir_id = self.dir.id();
+        let Some(bounds) = self.bounds.as_mut().filter(|it| it.dir_id == dir_id) else { return };
         let Ok(listing) = self.dir.list() else { return };
         bounds.saves_end |= listing.segments.is_empty();
         let is_own = || Bounds::load(&self.dir).is_ok_and(|found| found == bounds.saved);
