@@ -362,6 +362,14 @@ impl FileSystem for Disk {
         OsFileSystem.is_dir(path)
     }
 
+    fn identify(&self, path: &Path) -> io::Result<(Option<FileId>, u64)> {
+        if path.is_dir() {
+            return OsFileSystem.identify(path);
+        }
+        let file = self.open(path, Access::Read)?;
+        Ok((file.id()?, file.len()?))
+    }
+
     fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
         OsFileSystem.resolve(path)
     }

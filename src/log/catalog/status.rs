@@ -7,6 +7,8 @@ use super::settings::LogSettings;
 use crate::log::base::types::{GapList, LogId, LogName, Offset};
 use crate::log::single::reading::{pack_status::PackStatus, view::SegmentInfo};
 
+const LOST_START: &str = "damaged: its oldest segments are missing";
+
 /// A log in a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -107,7 +109,12 @@ impl LogSummary {
 
     /// The problem of a server's log that has lost nothing but its start.
     pub(crate) fn lost_start_problem(first_lost: Offset) -> String {
-        format!("damaged: its oldest segments are missing, from offset {first_lost} on")
+        format!("{LOST_START}, from offset {first_lost} on")
+    }
+
+    /// The log's problem, unless that is only a lost start.
+    pub(crate) fn problem_after_start(&self) -> Option<&str> {
+        self.problem.as_deref().filter(|problem| !problem.starts_with(LOST_START))
     }
 
     /// A staged log in a list of topics. It has no offsets yet, but takes space.

@@ -34,7 +34,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use self::as_of::AsOf;
 use self::kept_ids::KeptIds;
 pub(crate) use self::log_copy::LogCopy;
 use self::shared_mark::SharedMark;
@@ -144,8 +143,8 @@ impl BackupDir {
             noting: Mutex::default(),
         };
         // Any other directory may be a server's, which a run must not lock out before it has compared the records.
-        if backup.default.dir().is_marked_incomplete() && backup.as_of().is_none() {
-            backup.put_as_of(&AsOf::default())?;
+        if backup.default.dir().is_marked_incomplete() {
+            backup.mark_as_copy()?;
         }
         Ok(backup)
     }

@@ -279,7 +279,8 @@ impl Logs {
 impl LogHandle {
     /// The log's gaps, on the disk and among its evicted records.
     pub(crate) async fn gaps(&self) -> Result<GapList, ServiceError> {
-        let (name, id) = (self.name.clone(), Some(self.id));
+        let name = self.name.clone();
+        let id = Some(self.id);
         let logs = Logs { backend: Arc::clone(&self.backend) };
         logs.query_table(move |table| {
             let catalog = if is_default(&name, id) { Arc::default() } else { table.catalog()? };

@@ -64,9 +64,7 @@ impl<'a> LiveLog<'a> {
         let first_lost = if found.lowest > Offset(0) { server.first_lost(&entry)? } else { None };
 
         // A lost start is what a replacement mends.
-        let mended = first_lost.map(LogSummary::lost_start_problem);
-        let problem = found.problem.as_ref().filter(|_| found.problem != mended);
-        if let Some(problem) = problem.or(found.packs_error.as_ref()) {
+        if let Some(problem) = found.problem_after_start().or(found.packs_error.as_deref()) {
             return Err(RestoreError::LiveProblem {
                 log: found.name.clone(),
                 problem: problem.to_string(),

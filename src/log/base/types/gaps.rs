@@ -45,13 +45,15 @@ impl GapList {
 
     /// The offset that lies `n_records` before `end` if gaps don't count, or 0.
     pub(crate) fn go_back(&self, end: Offset, n_records: u64) -> Offset {
-        let (mut at, mut n_left) = (end, n_records);
+        let mut at = end;
+        let mut n_left = n_records;
         for gap in self.0.iter().rev().filter(|gap| gap.start < end) {
             let n_after = at.0.saturating_sub(gap.end.0);
             if n_left <= n_after {
                 break;
             }
-            (at, n_left) = (gap.start, n_left - n_after);
+            at = gap.start;
+            n_left -= n_after;
         }
         Offset(at.0.saturating_sub(n_left))
     }

@@ -158,6 +158,11 @@ impl BackupDir {
         !folder.has_copy_time() && !folder.is_unserved_backup()
     }
 
+    /// Creates the file without a time, unless it is there.
+    pub(super) fn mark_as_copy(&self) -> Result<(), LogError> {
+        if self.as_of().is_none() { self.put_as_of(&AsOf::default()) } else { Ok(()) }
+    }
+
     /// Replaces the file atomically and durably. The records and the catalog that it vouches for have to be durable.
     pub(crate) fn put_as_of(&self, as_of: &AsOf) -> Result<(), LogError> {
         self.logs.catalog().file.folder.replace_file(AS_OF_FILE, as_of.encode().as_bytes())

@@ -18,7 +18,8 @@ const OFFSETS_BETWEEN_SAVES: u64 = DEFAULT_GAP_OFFSETS / 10;
 impl Writer {
     /// Begins to keep the bounds of a log that should begin at `first`.
     pub(in crate::log) fn begin_bounds(&mut self, first: Offset, has_file: bool) {
-        let (due_at, dir_id) = (self.next, self.dir.id());
+        let due_at = self.next;
+        let dir_id = self.dir.id();
         self.bounds =
             Some(OpenBounds { first, has_file, saves_end: false, saved: None, due_at, dir_id });
         self.renew_bounds();
