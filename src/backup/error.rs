@@ -9,11 +9,11 @@ use std::path::PathBuf;
 use serde_json::{Map, Value};
 use thiserror::Error;
 
+#[cfg(feature = "program")]
 use self::kafka::KafkaCopyError;
 #[cfg(feature = "program")]
 use crate::client::kafka::KafkaError;
 use crate::error::ErrorClass;
-#[cfg(feature = "program")]
 use crate::error::StableCode;
 use crate::log::{LogError, LogName, Offset};
 use crate::text::words::{counted, offset_range, quoted};

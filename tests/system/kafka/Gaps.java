@@ -73,7 +73,7 @@ public class Gaps {
         var offsets = new KafkaOffsetBackingStore(admin, () -> "worker-", converter);
         offsets.configure(config);
         offsets.start();
-        offsets.set(Map.of(bytes(name), bytes(name)), null).get(WAIT_SECONDS, TimeUnit.SECONDS);
+        offsets.set(Map.of(bytes(name), bytes(name)), (error, result) -> {}).get(WAIT_SECONDS, TimeUnit.SECONDS);
         var withOffset = new TreeSet<String>();
         var keys = List.of(bytes("first"), bytes("second"));
         for (var value : offsets.get(keys).get(WAIT_SECONDS, TimeUnit.SECONDS).values()) {
