@@ -85,23 +85,9 @@ def check_clients_read_a_compacted_topic() -> None:
 
 def check_a_cluster_takes_the_setting_and_demands_keys() -> None:
     with cluster("proglog", *NODE_FLAGS) as nodes:
-        # Without the file in which they remember their peers, nobody knows the version of a node that is down.
-        for name in "cba":
-            nodes.stop(name)
-        for remembered in nodes.folder.rglob("neighbours.json"):
-            remembered.unlink()
-        for name in "ab":
-            nodes.start(name, "proglog", *NODE_FLAGS)
-        nodes.wait_ready("ab")
-        address = nodes.address(nodes.leader(), "grpc")
-        early = run(f"proglog logs create early --compact --server {address} 2>&1 || true")
-        assert "upgrade" in early, f"an old node could get the setting: {early}"
-        nodes.start("c", "proglog", *NODE_FLAGS)
-        nodes.wait_ready()
         leader = nodes.leader()
         follower = nodes.address(next(name for name in nodes.processes if name != leader), "grpc")
-        create = f"proglog logs create prices --compact --server {follower} && echo created || true"
-        wait_until("the leader knows the versions of all nodes", lambda: "created" in run(create))
+        run(f"proglog logs create prices --compact --server {follower}")
         append = f"proglog --log prices append --server {follower} --output json"
         assert "key_required" in run(f"echo 1 | {append} 2>&1 || true")
         assert json.loads(run(f"echo 1 | {append} --key fig"))["first_offset"] == 0

@@ -1,6 +1,7 @@
 """Clients of compacted topics get past the gap of a promotion. `.ci/install java` gets the jars of Java's."""
 
 import json
+from collections.abc import Callable
 from pathlib import Path
 
 import confluent_kafka as ck
@@ -34,7 +35,7 @@ def librdkafka_reads(offset: int, count: int, end: int) -> list[int]:
     return offsets
 
 
-def with_a_gap_in_a_compacted_topic(read) -> None:
+def with_a_gap_in_a_compacted_topic(read: Callable[[int, int, int], object]) -> None:
     """Offset 50 is that of a reader which has got records that the copy lacks."""
     with server():
         run(f"proglog topics create prices --compact --server {GRPC}")
