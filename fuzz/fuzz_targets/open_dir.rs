@@ -10,4 +10,7 @@ use tempfile::TempDir;
 static SCRATCH: LazyLock<TempDir> =
     LazyLock::new(|| tempfile::tempdir().expect("a temporary directory"));
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| proglog::testing::fuzzing::open_dir(SCRATCH.path(), bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| proglog::testing::fuzzing::open_dir(
+    SCRATCH.path(),
+    bytes
+));

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use proglog::testing::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, Mapping, StorageFile};
+use proglog::testing::log::fs::{
+    Access, DirEntry, DirLock, FileSystem, LockKind, Mapping, StorageFile,
+};
 
 /// Wraps a file system whose calls all work.
 #[derive(Debug)]

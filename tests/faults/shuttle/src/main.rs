@@ -10,13 +10,14 @@ mod memory;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use failing::Failing;
 use memory::Memory;
-use proglog::testing::private_methods::*;
-use proglog::testing::log::fs::FileSystem;
 use proglog::log::{Append, Appended, Log, LogConfig, LogError, NewRecord, Offset, SyncPolicy};
+use proglog::testing::log::fs::FileSystem;
+use proglog::testing::private_methods::*;
 use shuttle::thread;
 
 const BATCH: u64 = 3;
