@@ -280,7 +280,7 @@ impl LogReader {
         self.view.first_readable()
     }
 
-    /// The offset after the last visible record: the [stable offset](crate::log::Log::stable_offset).
+    /// The offset after the last visible record: an open transaction hides its own and all later ones.
     ///
     /// The catalog of a cluster node or of a backup may be older than the log. Once a read meets a record of a
     /// transaction that the catalog doesn't know yet, this is the offset of that record.

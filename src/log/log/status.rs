@@ -60,7 +60,7 @@ impl Log {
     }
 
     /// The first offset whose timestamp is `timestamp_us` (Unix microseconds) or later; the
-    /// [stable offset](Log::stable_offset) if there is none before that.
+    /// [next offset](Log::next_offset) if there is none before that.
     ///
     /// # Errors
     /// `Evicted` if that may be the offset of an evicted record, or a failed read.

@@ -20,7 +20,7 @@ use crate::security::text::read_text;
 pub struct AccessListConfig {
     /// The policy file: one rule a line.
     pub policy_file: PathBuf,
-    /// The model file. Without one, [`DEFAULT_MODEL`] is used.
+    /// The model file. Without one, the built-in model is used.
     pub model_file: Option<PathBuf>,
 }
 

@@ -52,8 +52,8 @@ impl ClientTls {
         self.current.rejection()
     }
 
-    /// Calls [`reload_if_changed`](Self::reload_if_changed) each `period`, until the future is dropped. Must be polled
-    /// within a Tokio runtime.
+    /// Reloads the files each `period` if they have changed, until the future is dropped. Must be polled within a Tokio
+    /// runtime.
     pub async fn reload_every(self: Arc<Self>, period: Duration) {
         reload_every(period, move || self.reload_if_changed()).await;
     }

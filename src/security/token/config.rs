@@ -21,7 +21,7 @@ pub struct TokenConfig {
     pub audience: Option<String>,
     /// The issuer that the `iss` of a token has to name. Without it, any issuer will do.
     pub issuer: Option<String>,
-    /// How long after `exp`, and how long before `nbf`, a token is still accepted: at most [`MAX_LEEWAY`].
+    /// How long after `exp`, and how long before `nbf`, a token is still accepted: at most 30 s.
     pub leeway: Duration,
 }
 
