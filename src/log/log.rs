@@ -217,14 +217,14 @@ impl Log {
     /// Reads one record.
     ///
     /// # Errors
-    /// `OutOfRange`, also from the [next offset](Log::next_offset) on; `Corrupt` if its bytes aren't what was
+    /// `OutOfRange`, also from the first record of an open transaction on; `Corrupt` if its bytes aren't what was
     /// written, `Lost` if a repair discarded the record, `Compacted`, `Aborted`, `Evicted`, or a failed read.
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
         self.view.read_stable(offset).map_err(|error| self.unless_evicted(error))
     }
 
     /// Reads records in order, starting at `from`, which may be the next offset. The scan skips the records of aborted
-    /// transactions, and waits at the [next offset](Log::next_offset).
+    /// transactions, and waits at the first record of an open one.
     ///
     /// # Errors
     /// `OutOfRange`, or `Evicted`.

@@ -60,7 +60,7 @@ impl Log {
     }
 
     /// The first offset whose timestamp is `timestamp_us` (Unix microseconds) or later; the
-    /// [next offset](Log::next_offset) if there is none before that.
+    /// end of the readable records if there is none.
     ///
     /// # Errors
     /// `Evicted` if that may be the offset of an evicted record, or a failed read.
