@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use proglog::log::{Log, LogConfig, LogError, Offset, SyncPolicy, Verdict};
+use proglog::log::{Log, LogConfig, LogError, LogReader, Offset, SyncPolicy, Verdict};
 use proglog::testing::private_methods::*;
 
 use crate::support::{LogDir, append, bases, build, killed_copy_of, small_segments, verify};
@@ -46,6 +46,19 @@ fn no_sync_and_no_close_acknowledges_a_deleted_store() {
         if is_lost(log.append_value("late")) { Ok(()) } else { Err("it was accepted".to_owned()) }
     });
     assert!(is_lost(log.sync()));
+}
+
+#[test]
+fn a_lost_newest_segment_is_noticed_while_its_writer_runs() {
+    let dir = build(&small_segments(), 100);
+    let _writer = Log::open(&dir.path(), small_segments()).expect("a log");
+    assert_eq!(verify(&dir.path()).verdict(), Verdict::Sound);
+    lose(&dir, *bases(&dir.path()).last().expect("a segment"));
+
+    assert_eq!(verify(&dir.path()).verdict(), Verdict::Damaged);
+    let reader = LogReader::open(&dir.path()).expect("a reader");
+    reader.refresh().expect("refreshed");
+    assert_eq!((reader.recovery().damage.len(), reader.next_offset()), (1, Offset(100)));
 }
 
 #[test]

@@ -132,8 +132,9 @@ pub(in crate::log) fn verify_in(
     }
 
     let mut planned = recover::make_plan(&dir, examined);
-    let has_lost_open_segment =
-        !live_writer && node.is_none() && expected.check(&dir, &mut planned)?;
+    let has_lost_open_segment = node.is_none()
+        && (!live_writer || expected.holds_beside_writer(&dir, &planned)?)
+        && expected.check(&dir, &mut planned)?;
     let mut watch = OutcomeWatch::new(&dir, catalog);
     let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
     let lost_start = match node {

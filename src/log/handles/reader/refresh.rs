@@ -126,7 +126,8 @@ impl LogReader {
     fn try_to_extend_last(&self, tail: &mut RecordTail) -> Result<bool, LogError> {
         let segments = self.view.segments();
         let Some(last) = segments.last() else { return Ok(false) };
-        if !last.relies_on_index() {
+        // A log that ends after its last segment has lost the one that takes the appends.
+        if !last.relies_on_index() || last.next() < self.view.append_offset() {
             return Ok(false);
         }
         let files = last.files()?;
@@ -201,8 +202,7 @@ impl LogReader {
         has_writer: bool,
         clean: &mut Vec<CleanSegment>,
     ) -> Result<Recovery, LogError> {
-        let expected =
-            (!has_writer).then(|| ExpectedEnd::load(&self.dir, Purpose::Read)).transpose()?;
+        let expected = ExpectedEnd::load(&self.dir, Purpose::Read)?;
         let mut examined = self.examine_all(has_writer, clean)?;
         for _ in 1..REFRESH_ATTEMPTS {
             if !examined.is_empty() || self.dir.list()?.segments.is_empty() {
@@ -214,7 +214,7 @@ impl LogReader {
         *clean = examined.iter().filter_map(CleanSegment::of).collect();
 
         let mut plan = recover::make_plan(&self.dir, examined);
-        if let Some(expected) = expected {
+        if !has_writer || expected.holds_beside_writer(&self.dir, &plan)? {
             expected.check(&self.dir, &mut plan)?;
         }
 

@@ -124,7 +124,7 @@ pub(crate) fn advice_on_deleted_segments(is_named: bool) -> String {
     )
 }
 
-/// The evidence of where a log has to end while nobody writes to it.
+/// The evidence of where a log has to end.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct ExpectedEnd {
     /// Read before the segments are examined, since a writer that comes and goes meanwhile saves a later end.
@@ -163,6 +163,17 @@ impl ExpectedEnd {
         }
         plan.lose_end(dir, expected);
         Ok(unclosed.is_some())
+    }
+
+    /// Whether a log whose writer is running lacks the segment that takes its appends. The writer saves other bounds
+    /// before it removes that segment, so only unchanged ones prove a loss.
+    pub(in crate::log) fn holds_beside_writer(
+        self,
+        dir: &LogDir,
+        plan: &RecoveryPlan,
+    ) -> Result<bool, LogError> {
+        let is_lost = |bounds: Bounds| bounds.progress.is_some() && has_lost_newest(bounds, plan);
+        Ok(self.bounds.is_some_and(is_lost) && Bounds::load(dir)? == self.bounds)
     }
 
     /// The gap that a checked log needs if it has lost its newest records, and nothing shows where they ended. Only a
