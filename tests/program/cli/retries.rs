@@ -139,6 +139,7 @@ fn a_log_without_producers_and_its_backup_get_no_table() {
         call(server.http, "POST /v1/records", &[], &"x".repeat(99), 201);
     }
     server.stop(Signal::TERM);
+    assert!(!place.log().join("producers").exists(), "the server has saved a NEEDLESS table");
     place.run("truncate --before 30").success();
     place.run("backup copy").success();
     for dir in [place.log(), place.log().with_file_name("copy")] {
