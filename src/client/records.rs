@@ -243,7 +243,7 @@ impl Records {
     }
 
     fn chunk(&mut self, message: v1::ConsumeBatchResponse) -> Result<Chunk, ClientError> {
-        let records: Vec<Record> = message.records.into_iter().map(Record::from).collect();
+        let mut records: Vec<Record> = message.records.into_iter().map(Record::from).collect();
         let missing: Vec<Missing> = message.missing.into_iter().map(Missing::from).collect();
         let is_ordered = records.is_sorted_by(|one, next| one.offset < next.offset)
             && records.first().is_none_or(|first| first.offset >= self.position);
@@ -257,6 +257,11 @@ impl Records {
         let after_missing = missing.last().map(|missing| missing.offsets.end);
         let next = after_records.max(after_missing).max(message.next_offset.map(Offset));
         self.position = self.position.max(next.unwrap_or_default());
+
+        // A server of 0.1.9 ignores the span of a filter.
+        if let Some(filter) = self.filter.as_ref().filter(|filter| filter.span.is_limited()) {
+            records.retain(|record| filter.span.contains(&record.borrowed()));
+        }
         Ok(Chunk { records, missing, next: self.position })
     }
 }
@@ -268,11 +273,15 @@ fn request(
 ) -> v1::ConsumeBatchRequest {
     let header = |Header { name, value }| v1::Header { name, value: value.into() };
     let filter =
-        filter.cloned().map(|RecordFilter { key, headers, grep, inverted_grep, .. }| v1::Filter {
-            key: key.map(Into::into),
-            headers: headers.into_iter().map(header).collect(),
-            grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
-            inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
+        filter.cloned().map(|RecordFilter { key, headers, grep, inverted_grep, span, .. }| {
+            v1::Filter {
+                key: key.map(Into::into),
+                headers: headers.into_iter().map(header).collect(),
+                grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
+                inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
+                since_us: span.since_us,
+                until_us: span.until_us,
+            }
         });
     v1::ConsumeBatchRequest {
         filter,

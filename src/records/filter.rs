@@ -6,6 +6,7 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use super::json_escapes;
 use super::json_key::JsonKey;
+use super::time_span::TimeSpan;
 use crate::log::{Header, RecordRef};
 
 /// The longest pattern, and the most memory for its compiled form. The time of a match is linear in both that and the
@@ -33,6 +34,7 @@ pub struct RecordFilter {
     pub(crate) headers: Vec<Header>,
     pub(crate) grep: Option<Pattern>,
     pub(crate) inverted_grep: Option<Pattern>,
+    pub(crate) span: TimeSpan,
     /// Whether a key or a header's value that is a decimal number also matches the eight bytes of Java's `Long`. Only
     /// HTTP offers this and the following options.
     pub(crate) matches_longs: bool,
@@ -123,11 +125,27 @@ impl RecordFilter {
         Ok(RecordFilter { inverted_grep, ..self })
     }
 
+    /// The record's own time has to be this one or later, in Unix microseconds. That is the time that its producer
+    /// gave it, even if the log has stored it under a later one.
+    #[must_use]
+    pub const fn since(mut self, timestamp_us: u64) -> RecordFilter {
+        self.span.since_us = Some(timestamp_us);
+        self
+    }
+
+    /// The record's own time has to be before this one; see [`RecordFilter::since`].
+    #[must_use]
+    pub const fn until(mut self, timestamp_us: u64) -> RecordFilter {
+        self.span.until_us = Some(timestamp_us);
+        self
+    }
+
     /// Whether a record meets all conditions.
     #[must_use]
     #[inline]
     pub fn matches(&self, record: &RecordRef<'_>) -> bool {
-        (!self.looks_at_key() || record.key.is_some_and(|key| self.matches_key(key)))
+        self.span.contains(record)
+            && (!self.looks_at_key() || record.key.is_some_and(|key| self.matches_key(key)))
             && self.matches_headers(record)
             && self.grep.as_ref().is_none_or(|pattern| pattern.is_match(record.value))
             && !self.excludes(record.value)
@@ -178,7 +196,9 @@ impl RecordFilter {
 
     /// `None` without a condition.
     pub(crate) fn if_any(self) -> Option<RecordFilter> {
-        (self.looks_at_key() || !self.headers.is_empty() || self.has_pattern()).then_some(self)
+        let looks_at_content =
+            self.looks_at_key() || !self.headers.is_empty() || self.has_pattern();
+        (looks_at_content || self.span.is_limited()).then_some(self)
     }
 
     /// Limits the conditions on headers, since each costs a pass over the headers of every record.

@@ -14,6 +14,8 @@ pub(crate) mod partitioner;
 pub(crate) mod testing;
 #[cfg(feature = "directory")]
 pub(crate) mod time_rules;
+#[cfg(feature = "text")]
+pub(crate) mod time_span;
 #[cfg(feature = "directory")]
 pub(crate) mod topic_rules;
 

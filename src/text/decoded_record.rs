@@ -60,7 +60,9 @@ impl<'a> DecodedRecord<'a> {
     pub(crate) fn is_undecoded_for(&self, filter: &RecordFilter) -> bool {
         let lacks_key = filter.looks_at_key() && self.decoded.key.error().is_some();
         let lacks_value = filter.has_pattern() && self.decoded.value.error().is_some();
-        (lacks_key || lacks_value) && filter.matches_headers(&self.stored)
+        (lacks_key || lacks_value)
+            && filter.span.contains(&self.stored)
+            && filter.matches_headers(&self.stored)
     }
 
     /// Like [`RecordFormat::write`], or with a partition like [`RecordFormat::write_of_partition`]. Formats that are

@@ -3,6 +3,7 @@
 use super::calendar_time::CalendarTime;
 use super::time_of_day::TimeOfDay;
 use super::time_point::{TimePoint, ZoneOfCaller, utc};
+use crate::records::time_span::TimeSpan;
 
 /// A parsed value of `--offset`. The end of a range isn't part of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +74,23 @@ impl OffsetSpec {
         let OffsetSpec::Times { from, to } = self else { return None };
         let from_us = from.map_or(0, |time| time.to_micros(now_us));
         Some(to?.to_micros(now_us)).filter(|to_us| *to_us > from_us)
+    }
+
+    /// Returns the own times that a search asks for. That is all of them, unless the value has times.
+    pub(crate) fn span(self, now_us: u64) -> TimeSpan {
+        let OffsetSpec::Times { from, to } = self else { return TimeSpan::default() };
+        let micros = |time: TimePoint| time.to_micros(now_us);
+        TimeSpan { since_us: from.map(micros), until_us: to.map(micros) }
+    }
+
+    /// Returns the value with fixed times in place of those that count from now.
+    pub(crate) fn fixed_at(self, now_us: u64) -> OffsetSpec {
+        let OffsetSpec::Times { from, to } = self else { return self };
+        let fixed = |time: TimePoint| match time {
+            TimePoint::Ago(_) => TimePoint::At(time.to_micros(now_us)),
+            _ => time,
+        };
+        OffsetSpec::Times { from: from.map(fixed), to: to.map(fixed) }
     }
 
     /// Returns the times in the value.

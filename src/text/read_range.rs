@@ -18,6 +18,15 @@ pub(crate) struct ReadBounds<'a> {
     pub(crate) gaps: &'a GapList,
 }
 
+/// What the end of a span of time stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SpanEnd {
+    /// A position by stored time, as for a cursor.
+    Position,
+    /// The end of a search by own time. That is later if late records may follow, so the reader needs a filter.
+    Search,
+}
+
 /// A range of offsets. `to` isn't part of it; without it, the range ends with the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ReadRange {
@@ -54,18 +63,23 @@ pub(crate) fn resolve(spec: OffsetSpec, log: &ReadBounds<'_>) -> Result<ReadRang
 #[cfg(feature = "directory")]
 pub(crate) fn resolve_in_directory(
     spec: OffsetSpec,
+    span_end: SpanEnd,
     log: &crate::log::LogReader,
     start: Offset,
     now_us: u64,
 ) -> Result<ReadRange, LogError> {
     let found = spec.times(now_us).into_iter().map(|time| log.offset_at_time(time));
     let offsets_at = found.collect::<Result<Vec<_>, _>>()?;
+    let end_at = |time| match span_end {
+        SpanEnd::Position => log.end_at_time(time),
+        SpanEnd::Search => log.end_of_search(time),
+    };
     let bounds = ReadBounds {
         start,
         stable_offset: log.stable_offset(),
         append_offset: log.append_offset(),
         offsets_at: &offsets_at,
-        end_of_span: spec.end_time(now_us).map(|time| log.end_at_time(time)).transpose()?,
+        end_of_span: spec.end_time(now_us).map(end_at).transpose()?,
         gaps: &log.gaps(),
     };
     match resolve(spec, &bounds) {

@@ -7,7 +7,6 @@ mod command;
 mod cursor;
 #[cfg(feature = "program")]
 mod decoding;
-mod disorder;
 mod filter_args;
 mod follow;
 mod group;
@@ -224,10 +223,10 @@ fn print(
     }
 
     let now_us = now_us();
-    let range = resolve_in_directory(args.offset, &log, log.first_readable(), now_us)
-        .map_err(|error| advise(&error))?;
+    let range =
+        resolve_in_directory(args.offset, args.span_end(), &log, log.first_readable(), now_us)
+            .map_err(|error| advise(&error))?;
     let scanner: Scanner<'_> = &|request, take| request.run_on_files(&log, take);
-    disorder::note(&args, scanner, range.from, log.first_readable()..log.stable_offset(), context);
     let range = tail::narrow(&args, scanner, range, log.stable_offset())?;
     let mut scan = log.scan(range.from)?;
     let mut printer = printer(&args, format, context, out, (range, log.stable_offset()));

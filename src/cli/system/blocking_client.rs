@@ -13,7 +13,7 @@ use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
 use crate::error::StableCode;
 use crate::log::{GapList, LogEntry, LogError, LogName};
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::read_range::{ReadBounds, ReadRange, resolve};
+use crate::text::read_range::{ReadBounds, ReadRange, SpanEnd, resolve};
 
 /// A client and the runtime that its calls run on.
 #[derive(Clone)]
@@ -110,16 +110,21 @@ impl BlockingClient {
 /// from `now_us`.
 pub(crate) fn resolve_on_server(
     spec: OffsetSpec,
+    span_end: SpanEnd,
     status: &LogStatus,
     gaps: &GapList,
     now_us: u64,
 ) -> Result<ReadRange, LogError> {
+    let end_of_span = match span_end {
+        SpanEnd::Position => status.end_of_span,
+        SpanEnd::Search => Some(status.next),
+    };
     let bounds = ReadBounds {
         start: status.lowest,
         stable_offset: status.next,
         append_offset: status.append_offset,
         offsets_at: &status.offsets_at,
-        end_of_span: spec.end_time(now_us).and(status.end_of_span),
+        end_of_span: spec.end_time(now_us).and(end_of_span),
         gaps,
     };
     resolve(spec, &bounds)

@@ -13,7 +13,7 @@ use crate::client::LogStatus;
 use crate::error::StableCode;
 use crate::log::{FrameForm, Frames, LogEntry, LogError, LogSummary, Offset, Purpose, ReadStop};
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::read_range::{ReadRange, resolve_in_directory};
+use crate::text::read_range::{ReadRange, SpanEnd, resolve_in_directory};
 use crate::text::time::now_us;
 
 /// How long a writer may take to recover the last records after a crash. Readers don't see them meanwhile.
@@ -48,17 +48,34 @@ impl Target {
         spec: OffsetSpec,
         now_us: u64,
     ) -> Result<ReadRange, Failure> {
+        self.resolve_as(log, spec, SpanEnd::Position, now_us)
+    }
+
+    /// Like [`Target::resolve_at`], also for a search.
+    pub(crate) fn resolve_as(
+        &self,
+        log: &LogEntry,
+        spec: OffsetSpec,
+        span_end: SpanEnd,
+        now_us: u64,
+    ) -> Result<ReadRange, Failure> {
         Ok(match self {
             Target::Directory(dir) => {
                 // A cursor may point at an evicted record, and mustn't skip it.
                 let reader = dir.refreshed(log)?;
-                resolve_in_directory(spec, &reader, reader.log_start()?, now_us)?
+                resolve_in_directory(spec, span_end, &reader, reader.log_start()?, now_us)?
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let times = spec.times(now_us);
                 let status = server.call(server.of(log).info(&times))?;
-                resolve_on_server(spec, &status, &server.gaps_for(spec, &log.name)?, now_us)?
+                resolve_on_server(
+                    spec,
+                    span_end,
+                    &status,
+                    &server.gaps_for(spec, &log.name)?,
+                    now_us,
+                )?
             }
         })
     }

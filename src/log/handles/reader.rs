@@ -350,6 +350,11 @@ impl LogReader {
         end_of_span(&self.view, self.offset_at_time(timestamp_us)?)
     }
 
+    /// An offset from which on no record has an own time before `until_us`.
+    pub(crate) fn end_of_search(&self, until_us: u64) -> Result<Offset, LogError> {
+        Ok(self.end_at_time(until_us)?.max(self.stable_offset()))
+    }
+
     /// Makes the records before `offset` durable, whatever the writer's policy is.
     pub(crate) fn sync_before(&self, offset: Offset) -> Result<(), LogError> {
         if offset > self.view.append_offset() {

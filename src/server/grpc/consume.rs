@@ -16,6 +16,7 @@ use super::status::status;
 use crate::error::StableCode;
 use crate::log::LogError;
 use crate::records::filter::RecordFilter;
+use crate::records::time_span::TimeSpan;
 use crate::server::Shutdown;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError, search};
@@ -146,12 +147,15 @@ pub(super) async fn in_batches(
 
 /// Checks the filter of a request; `None` if it has no condition.
 pub(super) fn filter_of(request: &v1::ConsumeBatchRequest) -> Result<Option<RecordFilter>, Status> {
-    let Some(v1::Filter { key, headers, grep, inverted_grep }) = &request.filter else {
+    let Some(v1::Filter { key, headers, grep, inverted_grep, since_us, until_us }) =
+        &request.filter
+    else {
         return Ok(None);
     };
     let mut filter = RecordFilter { key: key.as_deref().map(Vec::from), ..RecordFilter::default() };
     filter =
         headers.iter().fold(filter, |filter, header| filter.header(&header.name, &*header.value));
+    filter.span = TimeSpan { since_us: *since_us, until_us: *until_us };
     filter.check_size().map_err(bad_filter)?;
     if !grep.is_empty() {
         filter = filter.grep(grep).map_err(|error| bad_filter(&error.to_string()))?;

@@ -16,6 +16,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::log::{Cursor, GroupChange, LogName};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
+use crate::text::read_range::SpanEnd;
+use crate::text::time::now_us;
 use crate::text::values::{parse_delimiter, parse_positive};
 
 const DETAILS: &str = "\
@@ -169,7 +171,18 @@ impl ReadArgs {
             let offset = if self.typed.has("--offset") { self.offset } else { OffsetSpec::Start };
             self.offset = self.range.narrow(offset, self.cursor.is_some())?;
         }
+        if self.span_end() == SpanEnd::Search {
+            // The range and the filter have to mean the same moments.
+            let now_us = now_us();
+            self.offset = self.offset.fixed_at(now_us);
+            self.filter.set_span(self.offset.span(now_us));
+        }
         Ok(())
+    }
+
+    /// A cursor and a group skip nothing, so for them a time is a position. Other reads search by own time.
+    pub(super) const fn span_end(&self) -> SpanEnd {
+        if self.commits() { SpanEnd::Position } else { SpanEnd::Search }
     }
 
     /// Whether the read needs no cursor and ends by itself, so that it can do without the catalog.

@@ -10,6 +10,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 use crate::cli::reporting::failure::Failure;
 use crate::log::Header;
 use crate::records::filter::{RecordFilter, parse_header};
+use crate::records::time_span::TimeSpan;
 use crate::text::values::{parse_hex, split_header};
 
 #[derive(Args, Clone, Debug)]
@@ -93,11 +94,17 @@ impl FilterArgs {
         Ok(())
     }
 
-    /// Removes the conditions on the key and the value, and returns them. Those on headers stay.
+    /// Adds the condition on a record's own time.
+    pub(super) const fn set_span(&mut self, span: TimeSpan) {
+        self.filter.span = span;
+    }
+
+    /// Removes the conditions on the key and the value, and returns them. Those on headers and the time stay.
     #[cfg(feature = "program")]
     pub(super) fn take_key_and_pattern(&mut self) -> Option<RecordFilter> {
         let mut taken = mem::take(&mut self.filter);
         self.filter.headers = mem::take(&mut taken.headers);
+        self.filter.span = mem::take(&mut taken.span);
         taken.if_any()
     }
 

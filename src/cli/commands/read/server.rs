@@ -13,7 +13,7 @@ use super::args::ReadArgs;
 use super::follow::CHECK_INTERVAL;
 use super::printer::{Printer, Progress};
 use super::setup::{advise, printer, start_time};
-use super::{disorder, tail};
+use super::tail;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -45,11 +45,10 @@ pub(super) fn print(
     let (server, status) = connect(address, args, &format, context, &times)?;
     let stable_offset = status.next;
     let gaps = server.gaps_for(args.offset, &context.log)?;
-    let range =
-        resolve_on_server(args.offset, &status, &gaps, now_us).map_err(|error| advise(&error))?;
+    let range = resolve_on_server(args.offset, args.span_end(), &status, &gaps, now_us)
+        .map_err(|error| advise(&error))?;
     let scanner: Scanner<'_> =
         &|request, take| request.run_on_server(&server, server.client.clone(), take);
-    disorder::note(args, scanner, range.from, status.lowest..stable_offset, context);
     let range = tail::narrow(args, scanner, range, stable_offset)?;
 
     let mut printer = printer(args, format, context, out, (range, stable_offset));

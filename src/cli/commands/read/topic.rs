@@ -6,7 +6,6 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::args::ReadArgs;
-use super::disorder;
 use super::latest::Latest;
 use super::merge::{Merge, Partition};
 use super::setup::{render, start_time};
@@ -22,6 +21,7 @@ use crate::error::StableCode;
 use crate::log::{LogEntry, LogName, Offset, RecordRef, TopicSummary};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
+use crate::text::read_range::SpanEnd;
 use crate::text::time::now_us;
 
 /// The pause before `--follow` looks for new records and partitions.
@@ -101,7 +101,6 @@ fn print_merged(
 ) -> anyhow::Result<()> {
     let mut topic = describe(name, merge)?;
     let mut partitions = select(&topic, args.offset, now_us, merge)?;
-    note_disorder(args, &topic, &partitions, merge);
     keep_last_matches(args, &mut partitions, merge)?;
     let mut remaining = args.count.unwrap_or(u64::MAX);
 
@@ -138,23 +137,6 @@ fn print_merged(
         partitions = poll(&mut topic, partitions, merge)?;
     }
     Ok(())
-}
-
-/// Samples the first partition that has records; see [`disorder`].
-fn note_disorder(
-    args: &ReadArgs,
-    topic: &TopicSummary,
-    partitions: &[Partition],
-    merge: &Merge<'_>,
-) {
-    let mut logs = topic.logs.iter().zip(partitions);
-    if let Some((log, partition)) = logs.find(|(log, _)| log.lowest < log.next)
-        && let Ok(offsets) = merge.target.offsets(log)
-    {
-        let scanner: Scanner<'_> =
-            &|request, take| merge.target.scan(&partition.log, request, take);
-        disorder::note(args, scanner, partition.unread.start, offsets, merge.context);
-    }
 }
 
 /// With `--tail`, leaves only the newest matches of all partitions unread.
@@ -230,7 +212,9 @@ pub(super) fn select(
             OffsetSpec::End => end..end,
             OffsetSpec::Newest(n_records) => log.gaps.go_back(end, n_records).max(start)..end,
             OffsetSpec::Times { .. } => {
-                let range = merge.target.resolve_at(&entry, spec, now_us)?;
+                let is_search = merge.filter.as_ref().is_some_and(|it| it.span.is_limited());
+                let span_end = if is_search { SpanEnd::Search } else { SpanEnd::Position };
+                let range = merge.target.resolve_as(&entry, spec, span_end, now_us)?;
                 let from = range.from.max(start);
                 from..range.to.unwrap_or(end).max(from)
             }

@@ -90,6 +90,23 @@ impl Reserved {
 }
 
 impl RecordRef<'_> {
+    /// The record's own time in Unix microseconds, by which a search finds it. That is the producer's timestamp, unless
+    /// that is negative or later than the stored time. So it is never later than the stored time.
+    #[inline(always)]
+    pub(crate) fn own_time_us(&self) -> Option<u64> {
+        let stored_us = self.timestamp_us?;
+        if self.headers.is_empty() {
+            return Some(stored_us);
+        }
+        Some(self.created_us().map_or(stored_us, |created_us| created_us.min(stored_us)))
+    }
+
+    #[inline(never)]
+    fn created_us(&self) -> Option<u64> {
+        let (_, text) = self.headers.iter().last().filter(|(name, _)| *name == CREATED_MS)?;
+        number::<u64>(str::from_utf8(text).ok()?)?.checked_mul(1000)
+    }
+
     /// Whether the record deletes its key: it has one, and a null value.
     pub(crate) fn is_delete_marker(&self) -> bool {
         self.value.is_empty()
