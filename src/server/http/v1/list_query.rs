@@ -16,6 +16,7 @@ use super::range_reader::ReadLimits;
 use super::tag::Tag;
 use crate::records::filter::{RecordFilter, parse_header, parse_pattern};
 use crate::records::json_key::JsonKey;
+use crate::records::time_span::TimeSpan;
 use crate::service::{Decoder, LogHandle, Offset, SEARCH_STEP_BYTES, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{now_us, parse_duration};
@@ -195,6 +196,7 @@ pub(super) fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError
             .map_err(bad_header)?,
         grep: query.get("grep", parse_pattern)?,
         inverted_grep: None,
+        span: TimeSpan::default(),
         matches_longs: query.get("match_longs", truth)?.unwrap_or(false),
         locates_match: query.get("locate_match", truth)?.unwrap_or(false),
         json_key: None,
