@@ -10,16 +10,15 @@ use serde_json::json;
 
 pub(crate) use self::args::LogsArgs;
 use self::args::LogsCommand;
-use self::forecast::Forecast;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
-use crate::cli::reporting::topic_notes::note_holes;
+use crate::cli::reporting::topic_notes::{note_holes, several_partitions};
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
 use crate::error::StableCode;
-use crate::log::{LogEntry, LogName, SettingsChange};
+use crate::log::{LogChoice, LogEntry, LogName, SettingsChange};
 
 /// Does what the subcommand says, and prints the logs that it is about.
 pub(crate) fn run(
@@ -55,6 +54,7 @@ pub(crate) fn run(
             note_holes(logs.iter().map(|log| &log.name), context);
         }
         LogsCommand::Create { name, settings, max_logs, .. } => {
+            let name = &name.log;
             let others = logs_of_topic(&target, name)?;
             let inherited = others.first().map(|log| log.settings).unwrap_or_default();
             let log = target.create_log(name, inherited.changed(settings.change()), *max_logs)?;
@@ -64,11 +64,11 @@ pub(crate) fn run(
         }
         LogsCommand::Set { name, settings, dry_run: true, .. } => {
             // A missing log gets the same error as without --dry-run.
-            target.logs_covered_by(name)?;
-            Forecast::of(&target, name, settings.change())?.print(name, context, out)?
+            target.logs_covered_by(&name.log)?;
+            forecast::preview(&target, name, settings.change(), context, out)?
         }
-        LogsCommand::Set { name, settings, .. } => {
-            set(&target, name, settings.change(), context, out)?
+        LogsCommand::Set { name, settings, yes, .. } => {
+            set(&target, name, settings.change(), *yes, context, out)?
         }
         LogsCommand::Delete { name, .. } => delete(&target, name, context, out)?,
     }
@@ -86,14 +86,16 @@ fn logs_of_topic(target: &Target, log: &LogName) -> Result<Vec<LogEntry>, Failur
 /// Changes one log, or all that the name of a topic covers.
 fn set(
     target: &Target,
-    name: &LogName,
+    choice: &LogChoice,
     change: SettingsChange,
+    is_confirmed: bool,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
+    let name = &choice.log;
     let before = if name.is_default() { Vec::new() } else { target.logs_covered_by(name)? };
-    let forecast = Forecast::before(target, name, change)?;
-    let is_topic = before.iter().any(|log| log.name != *name);
+    let forecast = forecast::approve(target, choice, change, is_confirmed)?;
+    let is_topic = choice.is_bare() && before.iter().any(|log| log.name != *name);
     let logs = if is_topic {
         target.configure_topic(name, None, change, 0)?.logs
     } else {
@@ -102,13 +104,13 @@ fn set(
 
     if context.is_json() {
         // Scripts expect one object.
-        forecast.print_json(report::document(&logs[0]), out)?;
+        forecast::print_with(&forecast, report::document(&logs[0]), out)?;
     } else {
         report::print(&logs, context, out)?;
-        forecast.note(context);
+        forecast::note(&forecast, context);
         let has_limits =
             logs.iter().any(|it| !it.settings.compact && it.settings.retention_limits().is_some());
-        if has_limits && !forecast.is_empty() && target.root().is_some() {
+        if has_limits && !forecast.removals.is_empty() && target.root().is_some() {
             context.note("the limits apply while a server runs on this directory, or an `append` with --rotate");
         }
     }
@@ -122,12 +124,22 @@ fn set(
 /// Deletes one log, and says what becomes of its topic.
 fn delete(
     target: &Target,
-    name: &LogName,
+    choice: &LogChoice,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
+    let name = &choice.log;
     let mut others = logs_of_topic(target, name)?;
+    let exists = others.iter().any(|log| log.name == *name);
     others.retain(|log| log.name != *name);
+    if choice.is_bare() && exists && !others.is_empty() {
+        let hint = format!(
+            "`proglog topics delete {name} --yes` deletes all of them, and `proglog logs delete {} --yes` only the first",
+            name.alone()
+        );
+        return Err(several_partitions(name).hint(hint).into());
+    }
+
     target.delete_log(name)?;
     let document = json!({"name": name.as_str(), "deleted": true});
     target.place().print_result(out, context.output, &format!("deleted log {name}"), &document)?;

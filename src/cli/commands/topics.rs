@@ -13,7 +13,7 @@ use serde_json::json;
 
 pub(crate) use self::args::TopicsArgs;
 use self::args::{ShapeArgs, TopicOrder, TopicsCommand};
-use super::logs::forecast::Forecast;
+use super::logs::forecast;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -60,8 +60,8 @@ pub(crate) fn run(
             let sentence = format!("created topic {name} with {partitions}");
             print_result(out, context.output, &sentence, &report::document(&topic))?;
         }
-        TopicsCommand::Set { shape, dry_run: true } => preview(&target, shape, context, out)?,
-        TopicsCommand::Set { shape, dry_run: false } => set(&target, shape, context, out)?,
+        TopicsCommand::Set { shape, dry_run: true, .. } => preview(&target, shape, context, out)?,
+        TopicsCommand::Set { shape, yes, .. } => set(&target, shape, *yes, context, out)?,
         TopicsCommand::Delete { name, .. } => {
             target.delete_topic(name)?;
             let document = json!({"name": name.as_str(), "deleted": true});
@@ -76,10 +76,12 @@ pub(crate) fn run(
 fn set(
     target: &Target,
     ShapeArgs { name, partitions, settings, max_logs, .. }: &ShapeArgs,
+    is_confirmed: bool,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    let forecast = Forecast::before(target, name, settings.change())?;
+    let forecast =
+        forecast::approve(target, &name.clone().into(), settings.change(), is_confirmed)?;
     // The change reports a topic that can't be found.
     let before = if partitions.is_some() { target.topic(name).ok() } else { None };
     let topic = target
@@ -92,10 +94,10 @@ fn set(
         context.note(MOVED_KEYS);
     }
     if context.is_json() {
-        return Ok(forecast.print_json(report::document(&topic), out)?);
+        return Ok(forecast::print_with(&forecast, report::document(&topic), out)?);
     }
     report::print_list(&[topic], context, out)?;
-    forecast.note(context);
+    forecast::note(&forecast, context);
     Ok(())
 }
 
@@ -113,7 +115,7 @@ fn preview(
             return Err(LogError::from(error).into());
         }
     }
-    Ok(Forecast::of(target, name, settings.change())?.print(name, context, out)?)
+    forecast::preview(target, &name.clone().into(), settings.change(), context, out)
 }
 
 /// The number by which a topic is sorted. Topics with the same number stay in the order of their names.

@@ -1,12 +1,11 @@
 //! The program's output, error messages and exit codes.
 //!
-//! - Results: `output` (text and JSON), `place`, `applied_settings`, `streams` (standard streams), `context` (the global flags).
+//! - Results: `output` (text and JSON), `place`, `streams` (standard streams), `context` (the global flags).
 //! - Errors: `failure` and `exit` (exit codes); `log_failure`, `client_failure` and `backup_failure` add hints.
 //!   `suggestions` completes the commands in hints and notes, and `node_advice` says what a damaged node needs.
 //! - Diagnostics: `logging`, `log_queue`, `traces` (OpenTelemetry), `progress`, `recovery_notes`,
 //!   `retention_notes`, `held_back`.
 
-pub(super) mod applied_settings;
 mod backup_failure;
 pub(super) mod context;
 pub(super) mod copy_time;

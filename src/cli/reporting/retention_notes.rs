@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::context::Context;
-use super::log_rows::settings_flags;
 use super::output::quoted;
 use crate::log::{BatchCodec, Catalog, CatalogReader, LogEntry, StoredFeature};
+use crate::text::applied_settings::settings_flags;
 
 /// How many topics a note names.
 const MAX_NAMED: usize = 3;

@@ -1,6 +1,7 @@
 //! Notes about the topics of the logs that a command works on.
 
 use super::context::Context;
+use super::failure::Failure;
 use crate::log::{LogName, describe_hole};
 
 /// Says that a command works on partition 0 alone, and what it would do with `--topic`.
@@ -11,6 +12,13 @@ pub(crate) fn note_one_partition(context: &Context, use_of_topic: Option<&str>) 
         None => format!("`proglog read --topic {topic}` reads all"),
     };
     context.note(&format!("this is only partition 0 of topic {topic}; {advice}"));
+}
+
+/// Refuses the name of a topic with several partitions, where a command takes one log.
+pub(crate) fn several_partitions(topic: &LogName) -> Failure {
+    Failure::usage(format!(
+        "topic {topic} has several partitions, but this command was given it as one log"
+    ))
 }
 
 /// Reports the holes in the topics of these logs, with the commands that fill them.

@@ -17,6 +17,7 @@ use super::schemas::{
 use super::{original, v1};
 use crate::text::bucket_status::BucketStatus;
 use crate::text::catalog_json::{CursorDocument, ListedLog};
+use crate::text::forecast::{Forecast, Removal};
 use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
 use crate::text::settings_json::{Settings, TopicSettings};
 use crate::text::topic_json::{Partition, TopicDocument};
@@ -51,7 +52,7 @@ use crate::text::topic_json::{Partition, TopicDocument};
         Problem, JsonRecord, JsonKey, JsonHeader, RawBytes, NewRecords, Page, Missing,
         v1::Appended, v1::About, v1::Refusal, v1::Truncate, v1::Truncated, v1::Servers,
         v1::LogServer, v1::NodeStatus, v1::Logs, ListedLog, Settings,
-        v1::Topics, TopicDocument, Partition, TopicSettings,
+        v1::Topics, TopicDocument, Partition, TopicSettings, Forecast, Removal,
         v1::TopicAppended, v1::PartitionAppended, TopicPage,
         v1::TruncateTopic, v1::TopicTruncated, v1::PartitionTruncated,
         v1::Cursors, CursorDocument, v1::SetCursor,

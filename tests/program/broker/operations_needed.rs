@@ -106,6 +106,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
         r#"{"partitions":2,"retain_age":"1d"}"#,
         "topic:Alter topic:AlterConfigs topic:Describe",
     ),
+    ("POST /v1/topics/absent/forecast", "{}", CONFIGURE),
     ("PATCH /v1/logs/absent", "{}", CONFIGURE),
     ("DELETE /v1/topics/absent", "", DELETE),
     ("DELETE /v1/logs/absent", "", DELETE),

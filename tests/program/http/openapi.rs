@@ -55,6 +55,7 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
         "/v1/servers",
         "/v1/topics",
         "/v1/topics/{topic}",
+        "/v1/topics/{topic}/forecast",
         "/v1/topics/{topic}/records",
         "/v1/topics/{topic}/truncate",
     ];

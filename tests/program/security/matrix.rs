@@ -39,7 +39,7 @@ enum Permission {
 }
 
 /// All operations over HTTP.
-const ROUTES: [(&str, &str, Permission); 61] = [
+const ROUTES: [(&str, &str, Permission); 62] = [
     ("POST", "/", Permission::Produce),
     ("GET", "/", Permission::Consume),
     ("POST", "/v1/records", Permission::Produce),
@@ -77,6 +77,7 @@ const ROUTES: [(&str, &str, Permission); 61] = [
     ("PUT", "/v1/topics/{topic}", Permission::Admin),
     ("PATCH", "/v1/topics/{topic}", Permission::Admin),
     ("DELETE", "/v1/topics/{topic}", Permission::Admin),
+    ("POST", "/v1/topics/{topic}/forecast", Permission::Admin),
     ("POST", "/v1/topics/{topic}/records", Permission::Produce),
     ("GET", "/v1/topics/{topic}/records", Permission::Consume),
     ("HEAD", "/v1/topics/{topic}/records", Permission::Consume),

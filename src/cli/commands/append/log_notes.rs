@@ -4,10 +4,10 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::log_rows::settings_flags;
 use crate::cli::reporting::suggestions::Scope;
 use crate::log::{Log, LogSettings, MAX_TIME_AHEAD, Offset};
 use crate::retention::size::SizeRule;
+use crate::text::applied_settings::settings_flags;
 use crate::text::time::{display_time, micros_ago, now_us};
 
 pub(super) struct LogNotes<'a> {

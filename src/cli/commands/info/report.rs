@@ -4,13 +4,13 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
-use crate::cli::reporting::applied_settings::AppliedSettings;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::copy_time::CopyTime;
 use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes, is_zero};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::node::wal::MemberLog;
 use crate::log::{CatalogReader, Checksums, LogEntry, Offset, ReadStop, Recovery};
+use crate::text::applied_settings::AppliedSettings;
 use crate::text::catalog_json::SizeLimit;
 use crate::text::printable::printable;
 use crate::text::rollback_status::RollbackStatus;

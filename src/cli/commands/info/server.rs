@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use super::report::{Info, Serving};
 use crate::cli::parsing::server_args::ServerArgs;
-use crate::cli::reporting::applied_settings::AppliedSettings;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::topic_notes::describe_restore;
 use crate::client::LogStatus;
 use crate::error::StableCode;
 use crate::log::{Checksums, LogName};
+use crate::text::applied_settings::AppliedSettings;
 use crate::text::time::display_time;
 use crate::wire::v1::GetHealthResponse;
 

@@ -4,21 +4,23 @@ use clap::{ArgMatches, Args, Subcommand};
 
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::SettingsArgs;
-use crate::log::LogName;
+use crate::log::LogChoice;
 
 const DETAILS: &str = "\
 A directory, and a server, has a default log and any number of named ones. Other commands choose one
 with --log. A name has 1 to 249 of A-Z a-z 0-9 . _ -. While a server has the directory, use --server.
 
-The logs NAME~1, NAME~2 and so on are further partitions of the topic NAME. `set NAME` changes them, too;
-`create` and `delete` are for one log. `proglog topics` manages whole topics.
+NAME~0, NAME~1 and so on are the partitions of the topic NAME. `set NAME` changes them all; `create` and
+`delete` are for one log. `proglog topics` manages whole topics.
+
+A change that tightens a limit or switches compaction needs --yes, unless it removes no stored record.
 
 Examples:
   proglog logs create orders --retain-age 7d
   proglog logs create prices --compact --compress
   echo hello | proglog --log orders append
   proglog logs list --server localhost:8400
-  proglog logs set orders --retain-age default --retain-bytes 10GiB
+  proglog logs set orders --retain-age default --retain-bytes 10GiB --yes
   proglog logs delete orders --yes";
 
 /// List, create, configure and delete named logs
@@ -39,8 +41,8 @@ pub(super) enum LogsCommand {
     /// Create an empty log; a partition gets its topic's settings by default
     Create {
         /// The name of the log
-        #[arg(value_parser = LogName::new)]
-        name: LogName,
+        #[arg(value_parser = LogChoice::parse)]
+        name: LogChoice,
 
         #[command(flatten)]
         settings: SettingsArgs,
@@ -55,8 +57,8 @@ pub(super) enum LogsCommand {
     /// Change settings of a log, or of all partitions of a topic; the other settings stay
     Set {
         /// The name of the log
-        #[arg(value_parser = LogName::new)]
-        name: LogName,
+        #[arg(value_parser = LogChoice::parse)]
+        name: LogChoice,
 
         #[command(flatten)]
         settings: SettingsArgs,
@@ -65,14 +67,18 @@ pub(super) enum LogsCommand {
         #[arg(long)]
         dry_run: bool,
 
+        /// Make the change even if it removes stored records
+        #[arg(short, long)]
+        yes: bool,
+
         #[command(flatten)]
         server: ServerArgs,
     },
     /// Delete a log with its records and cursors
     Delete {
         /// The name of the log
-        #[arg(value_parser = LogName::new)]
-        name: LogName,
+        #[arg(value_parser = LogChoice::parse)]
+        name: LogChoice,
 
         /// Really delete it
         #[arg(short, long)]

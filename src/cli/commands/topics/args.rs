@@ -15,6 +15,8 @@ The topic orders is the logs orders, orders~1, orders~2 and so on: one for each 
 applies to all of them, or to none. `proglog read --topic NAME` reads them all. While a server has the
 directory, use --server.
 
+A change that tightens a limit or switches compaction needs --yes, unless it removes no stored record.
+
 Examples:
   proglog topics create orders --partitions 6 --retain-age 7d
   proglog topics list --server localhost:8400
@@ -69,6 +71,10 @@ pub(super) enum TopicsCommand {
         /// Only say which records the change would remove
         #[arg(long)]
         dry_run: bool,
+
+        /// Make the change even if it removes stored records
+        #[arg(short, long)]
+        yes: bool,
     },
     /// Delete all partitions of a topic with their records and cursors
     Delete {

@@ -4,11 +4,11 @@ use std::io::{self, Write};
 
 use serde_json::{Value, json};
 
-use crate::cli::reporting::applied_settings::AppliedSettings;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::log_rows::{log_row, settings_cell};
 use crate::cli::reporting::output::{binary_bytes, counted, print_json, print_table};
 use crate::log::{LogSettings, LogSummary, SettingKey, TopicCompression, TopicSummary};
+use crate::text::applied_settings::AppliedSettings;
 use crate::text::catalog_json::SizeLimit;
 use crate::text::printable::printable;
 use crate::text::topic_json::TopicDocument;

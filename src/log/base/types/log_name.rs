@@ -10,6 +10,9 @@ use super::catalog_error::CatalogError;
 
 const DEFAULT: &str = "@default";
 
+/// What a command takes after the name of a topic for its partition 0 alone.
+const FIRST_PARTITION: &str = "~0";
+
 /// The longest name, as for Kafka's topics.
 const MAX_NAME_BYTES: usize = 249;
 
@@ -34,7 +37,7 @@ impl LogName {
             _ if name == DEFAULT => return Ok(LogName::default()),
             "" => "it is empty",
             "." | ".." => "it stands for a directory",
-            _ if topic.ends_with("~0") => {
+            _ if topic.ends_with(FIRST_PARTITION) => {
                 "the log of partition 0 has the name of its topic, without ~0"
             }
             _ if !topic.bytes().all(is_allowed) => "only A-Z a-z 0-9 . _ - are allowed",
@@ -81,6 +84,14 @@ impl LogName {
     /// Whether `log` is this log, or a partition of the topic of this name.
     pub(crate) fn covers(&self, log: &LogName) -> bool {
         self == log || self.as_str() == log.topic()
+    }
+
+    /// This log without the other partitions of its topic, as a command names it.
+    pub(crate) fn alone(&self) -> LogChoice {
+        LogChoice {
+            log: self.clone(),
+            has_zero: !self.is_default() && self.partition_number() == 0,
+        }
     }
 
     /// Checks the name of a topic.
@@ -132,6 +143,46 @@ impl fmt::Display for LogName {
     }
 }
 
+/// A name as a command takes it. `orders` is both a topic and the log of its partition 0, and `orders~0` is only that
+/// log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LogChoice {
+    pub(crate) log: LogName,
+    /// Whether the name ends with `~0`.
+    pub(crate) has_zero: bool,
+}
+
+impl LogChoice {
+    pub(crate) fn parse(name: &str) -> Result<LogChoice, CatalogError> {
+        match name.strip_suffix(FIRST_PARTITION).map(LogName::parse_topic) {
+            Some(Ok(log)) if !log.is_default() => Ok(log.alone()),
+            _ => LogName::new(name).map(LogChoice::from),
+        }
+    }
+
+    /// Whether the name may stand for a topic, since it has no number of a partition.
+    pub(crate) fn is_bare(&self) -> bool {
+        !self.has_zero && !self.log.is_default() && self.log.partition_number() == 0
+    }
+
+    /// Whether `log` is the named log, or a partition of the named topic.
+    pub(crate) fn covers(&self, log: &LogName) -> bool {
+        if self.has_zero { self.log == *log } else { self.log.covers(log) }
+    }
+}
+
+impl From<LogName> for LogChoice {
+    fn from(log: LogName) -> LogChoice {
+        LogChoice { log, has_zero: false }
+    }
+}
+
+impl fmt::Display for LogChoice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.log, if self.has_zero { FIRST_PARTITION } else { "" })
+    }
+}
+
 /// The id of a log, written as 16 hex digits. A log that is deleted and created again gets another one. The default
 /// log's id is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -179,6 +230,23 @@ mod tests {
         }
         let long = LogName::new(&"x".repeat(1 << 20)).expect_err("too long");
         assert!(long.to_string().len() < 200, "{long}");
+    }
+
+    #[test]
+    fn a_command_names_partition_0_alone_with_its_number() {
+        let logs = ["a", "a~1", "b"].map(|name| LogName::new(name).expect(name));
+        for (name, covered) in [
+            ("a", [true, true, false]),
+            ("a~0", [true, false, false]),
+            ("a~1", [false, true, false]),
+        ] {
+            let choice = LogChoice::parse(name).expect(name);
+            assert_eq!(logs.each_ref().map(|log| choice.covers(log)), covered, "{name}");
+            assert_eq!(choice.to_string(), name);
+        }
+        for name in ["~0", "a~00", "a~1~0", "a~0~0", "@default~0"] {
+            assert_eq!(LogChoice::parse(name).expect_err(name).stable_code(), "bad_log_name");
+        }
     }
 
     #[test]

@@ -26,6 +26,7 @@ pub use corruption::{CorruptReason, Corruption};
 pub use entry_id::EntryId;
 pub use error::LogError;
 pub(crate) use gaps::{DEFAULT_GAP_OFFSETS, GapList};
+pub(crate) use log_name::LogChoice;
 pub use log_name::{LogId, LogName};
 pub use observer::{Commit, Observer, ObserverHandle, RecoveryProgress};
 pub(crate) use offset::RelativeOffset;

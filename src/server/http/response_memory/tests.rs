@@ -90,6 +90,7 @@ fn largest(method: &str, path: &str) -> (&'static [&'static str], Size) {
         | ("POST", "/" | "/v1/records" | "/v1/log/truncate")
         | ("POST", "/v1/logs/{log}/records" | "/v1/logs/{log}/truncate")
         | ("POST", "/v1/topics/{topic}/records" | "/v1/topics/{topic}/truncate")
+        | ("POST", "/v1/topics/{topic}/forecast")
         | (_, "/v1/topics/{topic}" | "/v1/logs/{log}" | "/v1/logs/{log}/cursors/{cursor}") => {
             (&[JSON], Size::Small)
         }

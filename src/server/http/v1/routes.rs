@@ -29,6 +29,7 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
     let about = |at: Resource| at.with(about::__path_about, about::about, SEE);
     let truncate = |at: Resource| at.with(truncate::__path_truncate, truncate::truncate, TRUNCATE);
     let [bucket_status, bucket_flush] = of_bucket();
+    let [all_topics, topic, forecast] = of_topics();
     vec![
         records(Resource::at("/v1/records")),
         single(Resource::at("/v1/records/{offset}")),
@@ -45,16 +46,9 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         records(Resource::at("/v1/logs/{log}/records")),
         single(Resource::at("/v1/logs/{log}/records/{offset}")),
         truncate(Resource::at("/v1/logs/{log}/truncate")),
-        Resource::at("/v1/topics").with(
-            topics::__path_list_topics,
-            topics::list_topics,
-            Access::Known,
-        ),
-        Resource::at("/v1/topics/{topic}")
-            .with(topics::__path_get_topic, topics::get_topic, Access::PerLog)
-            .with(topics::__path_create_topic, topics::create_topic, CREATE)
-            .with(topics::__path_configure_topic, topics::configure_topic, CHANGE)
-            .with(topics::__path_delete_topic, topics::delete_topic, DELETE),
+        all_topics,
+        topic,
+        forecast,
         Resource::at("/v1/topics/{topic}/records")
             .with(topic_append::__path_append_to_topic, topic_append::append_to_topic, APPEND)
             .with(topic_list::__path_read_topic, topic_list::read_topic, READ),
@@ -84,6 +78,26 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
             groups::__path_reset_group,
             groups::reset_group,
             Access::PerLog,
+        ),
+    ]
+}
+
+fn of_topics() -> [Resource; 3] {
+    [
+        Resource::at("/v1/topics").with(
+            topics::__path_list_topics,
+            topics::list_topics,
+            Access::Known,
+        ),
+        Resource::at("/v1/topics/{topic}")
+            .with(topics::__path_get_topic, topics::get_topic, Access::PerLog)
+            .with(topics::__path_create_topic, topics::create_topic, CREATE)
+            .with(topics::__path_configure_topic, topics::configure_topic, CHANGE)
+            .with(topics::__path_delete_topic, topics::delete_topic, DELETE),
+        Resource::at("/v1/topics/{topic}/forecast").with(
+            topics::__path_forecast,
+            topics::forecast,
+            CHANGE,
         ),
     ]
 }

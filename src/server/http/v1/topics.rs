@@ -1,5 +1,7 @@
 //! `/v1/topics`: lists, describes, creates, configures and deletes topics, with all their logs.
 
+use std::collections::BTreeMap;
+
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
@@ -12,10 +14,14 @@ use super::super::problem::Problem;
 use super::super::query::Query;
 use super::json_body;
 use super::logs::PageQuery;
-use crate::log::TopicSummary;
+use super::offset_lookup;
+use crate::log::{LogSummary, TopicSummary};
 use crate::server::admission::{Caller, Denial, Need};
 use crate::service::ServiceError;
+use crate::text::forecast::{Forecast, Proposal};
+use crate::text::offset_spec::OffsetSpec;
 use crate::text::settings_json::TopicSettings;
+use crate::text::time_point::TimePoint;
 use crate::text::topic_json::TopicDocument;
 
 const SETTINGS: &str = r#"one JSON object, such as {"partitions":6,"retain_age":"7d"}"#;
@@ -138,6 +144,49 @@ pub(super) async fn configure_topic(
     let topic =
         changes.configure_topic(context.name(), None, body.partitions, body.change()).await?;
     Ok(whole(&topic, &context.caller)?)
+}
+
+/// Say what a change of a topic's settings would remove
+///
+/// Takes the body of a `PATCH` of the topic, and needs the same permission. It changes nothing.
+#[utoipa::path(
+    post,
+    path = "/v1/topics/{topic}/forecast",
+    tag = "topics",
+    params(("topic" = String, Path, description = "The topic's name")),
+    request_body(content = TopicSettings, content_type = "application/json"),
+    responses(
+        (status = 200, description = "The forecast", body = Forecast, content_type = "application/json"),
+        (status = 400, description = "The name or a setting is invalid"),
+        (status = 404, description = "There is no such topic"),
+        (status = 415, description = "The body is not application/json"),
+    ),
+)]
+pub(super) async fn forecast(context: Context, request: Request) -> Result<Response, Problem> {
+    let body = json_body::read(&context, request, &[]).await?.0;
+    let change = json_body::parse::<TopicSettings>(&body, SETTINGS)?.change();
+    let name = context.name();
+    context.caller.require(name, Need::Configure).map_err(Denial::from)?;
+    let logs = context.app.logs.set()?;
+    let topic = logs.topic(name).await?;
+    let proposal = Proposal::new(topic, &name.clone().into(), change, Some(logs.server_settings()));
+    let proposal = proposal.map_err(ServiceError::from)?;
+
+    // A log that can't be read gets no figures.
+    let mut first_newer = BTreeMap::new();
+    for (log, age) in proposal.ages() {
+        let spec = OffsetSpec::Times { from: Some(TimePoint::Ago(age)), to: None };
+        if let Ok(handle) = logs.get(&log.name, Some(log.id)).await
+            && let Ok(range) = offset_lookup::find(&handle, spec).await
+        {
+            first_newer.insert(log.id, range.from);
+        }
+    }
+
+    let catalog = logs.backend.read_barrier().await?;
+    let is_held = |log: &LogSummary| catalog.get(&log.name).is_ok_and(|it| it.hold().is_some());
+    let has_hold = |logs: &[LogSummary]| logs.iter().any(is_held);
+    Ok(document(&proposal.forecast(&|log, _| first_newer.get(&log.id).copied(), &has_hold))?)
 }
 
 /// Delete a topic

@@ -9,8 +9,8 @@ use crate::backup::restore::{LeftOut, Sent};
 use crate::cli::commands::restore::removed::Removed;
 use crate::cli::commands::restore::source::Deleted;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::log_rows::settings_flags;
 use crate::cli::reporting::place::Place;
+use crate::text::applied_settings::settings_flags;
 use crate::text::settings_json::Settings;
 use crate::text::words::{counted, named, offset_range};
 

@@ -1,13 +1,14 @@
-//! The settings that apply to a log, and where each comes from, for `info` and `topics describe`.
+//! The settings that apply to a log, and where each comes from, for `info`, `topics describe` and forecasts.
 
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
-use super::log_rows::settings_flags;
+use super::settings::{UNLIMITED, age_text};
+use super::settings_json::Settings;
+use super::words::exact_bytes;
 use crate::log::{LogSettings, SettingKey, max_segment_bytes};
-use crate::text::settings_json::Settings;
 
 /// Each setting that applies is in exactly one of these groups.
 #[derive(Clone, Copy, Debug, Default)]
@@ -113,4 +114,24 @@ fn unless_set(offered: LogSettings, own: LogSettings) -> LogSettings {
     LogSettings::from_numbers(
         |key| if own.number(key).is_some() { None } else { offered.number(key) },
     )
+}
+
+/// The flags that give these settings.
+pub(crate) fn settings_flags(settings: LogSettings) -> String {
+    let size = |bytes| if bytes == u64::MAX { UNLIMITED.to_owned() } else { exact_bytes(bytes) };
+    let flag = |key, number| match key {
+        SettingKey::RetainAge => format!("--retain-age {}", age_text(number)),
+        SettingKey::RetainBytes => format!("--retain-bytes {}", size(number)),
+        SettingKey::SegmentBytes => format!("--segment-bytes {}", size(number)),
+        SettingKey::MaxRecordBytes => format!("--max-record-bytes {}", size(number)),
+        SettingKey::Compact => "--compact".to_owned(),
+        SettingKey::Compress if number == 0 => "--compress=false".to_owned(),
+        SettingKey::Compress => "--compress".to_owned(),
+        SettingKey::CompactMinLag => format!("--compact-min-lag {}", age_text(number)),
+        SettingKey::CompactMaxLag => format!("--compact-max-lag {}", age_text(number)),
+        SettingKey::RetainDeletes => format!("--retain-deletes {}", age_text(number)),
+    };
+    let flags =
+        SettingKey::ALL.into_iter().filter_map(|key| Some(flag(key, settings.number(key)?)));
+    Vec::from_iter(flags).join(" ")
 }
