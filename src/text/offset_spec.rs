@@ -41,7 +41,7 @@ impl OffsetSpec {
     }
 
     /// Parses a value. Times without a zone are in `zone`.
-    pub(crate) fn parse_in(text: &str, zone: ZoneOfCaller) -> Result<OffsetSpec, String> {
+    pub(crate) fn parse_in(text: &str, zone: impl ZoneOfCaller) -> Result<OffsetSpec, String> {
         match text {
             "start" => return Ok(OffsetSpec::Start),
             "end" => return Ok(OffsetSpec::End),
@@ -104,7 +104,7 @@ impl OffsetSpec {
 }
 
 /// Parses a range. Times have colons of their own, so each colon is tried as the one between the two ends.
-fn parse_range(text: &str, zone: ZoneOfCaller) -> Result<OffsetSpec, String> {
+fn parse_range(text: &str, zone: impl ZoneOfCaller) -> Result<OffsetSpec, String> {
     let of_times = text.contains('@');
     for (colon, _) in text.match_indices(':') {
         let from = parse_bound(&text[..colon], false, zone);
@@ -123,7 +123,7 @@ fn is_single(time: &str) -> bool {
 }
 
 /// Parses one end of a range. With `bare_time` it may be a time without `@`, as the second one in `@T1:T2`.
-fn parse_bound(text: &str, bare_time: bool, zone: ZoneOfCaller) -> Option<Bound> {
+fn parse_bound(text: &str, bare_time: bool, zone: impl ZoneOfCaller) -> Option<Bound> {
     if text.is_empty() {
         return Some(Bound::Open);
     }

@@ -5,6 +5,8 @@ use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 
+use super::time_point::TimePoint;
+
 /// A time on the clock, and its day if that was named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TimeOfDay {
@@ -34,9 +36,26 @@ impl TimeOfDay {
         Some(TimeOfDay { time, day })
     }
 
+    /// Like [`TimeOfDay::resolve`], for times in Unix microseconds.
+    pub(crate) fn moment(
+        self,
+        zone: &TimeZone,
+        now_us: u64,
+        start_us: Option<u64>,
+    ) -> Result<TimePoint, String> {
+        let timestamp = |micros: u64| {
+            let micros = i64::try_from(micros).unwrap_or(i64::MAX);
+            Timestamp::from_microsecond(micros).unwrap_or(Timestamp::MAX)
+        };
+        let moment = self.resolve(zone, timestamp(now_us), start_us.map(timestamp));
+        let micros = moment.and_then(|moment| u64::try_from(moment.as_microsecond()).ok());
+        let outside = || "the time of day isn't between the years 1970 and 9999".to_owned();
+        micros.map(TimePoint::InZone).ok_or_else(outside)
+    }
+
     /// The moment that is meant at `now`. Without a day, that is the first one after `start` if there is a start, and
     /// otherwise the latest that has passed. `None` at the ends of the calendar.
-    pub(crate) fn resolve(
+    fn resolve(
         self,
         zone: &TimeZone,
         now: Timestamp,

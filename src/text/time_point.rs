@@ -23,7 +23,9 @@ pub(crate) enum TimePoint {
 
 /// Returns the zone for times without one. It's a function, since finding the local zone may fail, and is needed for
 /// such times only.
-pub(crate) type ZoneOfCaller = fn() -> Result<TimeZone, String>;
+pub(crate) trait ZoneOfCaller: Fn() -> Result<TimeZone, String> + Copy {}
+
+impl<F: Fn() -> Result<TimeZone, String> + Copy> ZoneOfCaller for F {}
 
 /// Returns UTC, for callers whose zone is unknown, such as those over HTTP.
 pub(crate) fn utc() -> Result<TimeZone, String> {
@@ -32,7 +34,7 @@ pub(crate) fn utc() -> Result<TimeZone, String> {
 
 impl TimePoint {
     /// Parses a date, a Unix time, the name of a day, or a duration before now (`2h`, `-2h`, `1h30m`).
-    pub(crate) fn parse(text: &str, zone: ZoneOfCaller) -> Result<TimePoint, String> {
+    pub(crate) fn parse(text: &str, zone: impl ZoneOfCaller) -> Result<TimePoint, String> {
         if let Some(time) = CalendarTime::parse(text) {
             return match time {
                 CalendarTime::At(time) => since_1970(text, time).map(TimePoint::At),

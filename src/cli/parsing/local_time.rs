@@ -6,7 +6,7 @@ use jiff::tz::TimeZone;
 use crate::cli::reporting::context::Context;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::local_zone;
-use crate::text::time_point::{TimePoint, utc};
+use crate::text::time_point::TimePoint;
 
 /// Parses the value of `--offset`.
 pub(crate) fn offset_spec(text: &str) -> Result<OffsetSpec, String> {
@@ -16,12 +16,6 @@ pub(crate) fn offset_spec(text: &str) -> Result<OffsetSpec, String> {
 /// Parses a time, as it follows an `@`.
 pub(crate) fn time_point(text: &str) -> Result<TimePoint, String> {
     TimePoint::parse(text, zone)
-}
-
-/// A start time, as a value of `--offset`. `1h` means an hour ago.
-pub(crate) fn as_offset(time: &str) -> String {
-    let ago = format!("-{time}");
-    if TimePoint::parse(&ago, utc).is_ok() { format!("@{ago}") } else { format!("@{time}") }
 }
 
 /// Prints a note for each time that was read as local time.

@@ -51,7 +51,7 @@ use crate::text::topic_json::{Partition, TopicDocument};
     components(schemas(
         Problem, JsonRecord, JsonKey, JsonHeader, RawBytes, NewRecords, Page, Missing,
         v1::Appended, v1::About, v1::Refusal, v1::Truncate, v1::Truncated, v1::Servers,
-        v1::LogServer, v1::NodeStatus, v1::Logs, ListedLog, Settings,
+        v1::LogServer, v1::NodeStatus, v1::Logs, ListedLog, Settings, v1::ParsedTime,
         v1::Topics, TopicDocument, Partition, TopicSettings, Forecast, Removal,
         v1::TopicAppended, v1::PartitionAppended, TopicPage,
         v1::TruncateTopic, v1::TopicTruncated, v1::PartitionTruncated,

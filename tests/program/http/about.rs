@@ -1,4 +1,5 @@
-//! `/v1/log`, `/v1/log/truncate` and `/v1/servers`: the state of the log, removing old records, and who serves it.
+//! `/v1/log`, `/v1/log/truncate`, `/v1/servers` and `/v1/time`: the state of the log, removing old records, who serves
+//! it, and what a time means.
 
 use proglog::log::{LogConfig, SyncPolicy};
 use rustix::process::Signal;
@@ -96,5 +97,29 @@ fn a_server_names_the_addresses_at_which_clients_reach_it() {
     let this = &servers["servers"][0];
     assert_eq!(this["http_address"], "log.example:80", "{servers}");
     assert_eq!(this["grpc_address"], "log.example:8400", "{servers}");
+    serving.stop(Signal::TERM);
+}
+
+#[test]
+fn a_time_is_parsed_as_by_since_and_stays_on_the_callers_clock() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let serving = Serving::start(&mut serve_command(dir.path()));
+    let ask = |query: &str| serving.send("GET", &format!("/v1/time?{query}"), "");
+
+    let span = ask("text=2026-12-19%2010:00:2026-12-20T10:00+02:00&utc_offset=-18000").json();
+    assert_eq!(span["since"], "2026-12-19T10:00:00", "{span}");
+    assert_eq!(span["until"], "2026-12-20T08:00:00Z", "{span}");
+
+    // These two clocks never show the same date.
+    let [east, west] = [50_400, -43_200].map(|offset| {
+        let time = ask(&format!("text=yesterday%2022:00&utc_offset={offset}")).json();
+        time["since"].as_str().expect("a time").to_owned()
+    });
+    assert!(east.ends_with("T22:00:00") && west.ends_with("T22:00:00"), "{east} {west}");
+    assert!(east > west, "{east} {west}");
+
+    for query in ["text=soon", "text=12", "utc_offset=1h"] {
+        assert_eq!(ask(query).status, 400, "{query}");
+    }
     serving.stop(Signal::TERM);
 }

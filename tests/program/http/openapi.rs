@@ -53,6 +53,7 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
         "/v1/records",
         "/v1/records/{offset}",
         "/v1/servers",
+        "/v1/time",
         "/v1/topics",
         "/v1/topics/{topic}",
         "/v1/topics/{topic}/forecast",

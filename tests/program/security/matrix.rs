@@ -93,6 +93,8 @@ const ROUTES: [(&str, &str, Permission); 62] = [
     ("POST", "/v1/bucket/flush", Permission::Admin),
     ("GET", "/v1/servers", Permission::Authenticated),
     ("HEAD", "/v1/servers", Permission::Authenticated),
+    ("GET", "/v1/time", Permission::Authenticated),
+    ("HEAD", "/v1/time", Permission::Authenticated),
     ("GET", "/metrics", Permission::Metrics),
     ("HEAD", "/metrics", Permission::Metrics),
     ("GET", "/livez", Permission::Nothing),

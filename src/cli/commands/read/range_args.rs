@@ -2,12 +2,12 @@
 //! no environment variables.
 
 use clap::Args;
-use jiff::Timestamp;
 
 use crate::cli::parsing::local_time;
 use crate::cli::reporting::failure::Failure;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{display_time, now_us};
+use crate::text::time_limit::TimeLimit;
 use crate::text::time_of_day::TimeOfDay;
 use crate::text::time_point::TimePoint;
 
@@ -22,11 +22,11 @@ pub(super) struct RangeArgs {
     /// (90s, 1h30m, 2d). Here and in --until it may also be a time of day: 22:00 or 22:00:30 for the latest that has
     /// passed, 'today 22:00' or 'yesterday 22:00'. Without a zone, it is local time.
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = since)]
-    since: Option<Limit>,
+    since: Option<TimeLimit>,
 
     /// Only records before this time; after --since, a time of day is the first that follows
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = until)]
-    until: Option<Limit>,
+    until: Option<TimeLimit>,
 
     /// Print only the last N matches, the oldest first; with --cursor, the same as --offset -N [default: 10]
     #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "10")]
@@ -39,14 +39,6 @@ pub(super) struct RangeArgs {
     last: Option<Tail>,
 }
 
-/// The value of `--since` or `--until`.
-#[derive(Clone, Copy, Debug)]
-enum Limit {
-    OfDay(TimeOfDay),
-    /// What the flag stands for in `--offset`.
-    Fixed(OffsetSpec),
-}
-
 /// The value of `--tail`.
 #[derive(Clone, Copy, Debug)]
 enum Tail {
@@ -55,26 +47,12 @@ enum Tail {
     From(u64),
 }
 
-fn since(text: &str) -> Result<Limit, String> {
-    limit(text, "")
+fn since(text: &str) -> Result<TimeLimit, String> {
+    TimeLimit::since(text, local_time::zone)
 }
 
-fn until(text: &str) -> Result<Limit, String> {
-    limit(text, ":")
-}
-
-/// `prefix` makes a time the start or the end of a range.
-fn limit(text: &str, prefix: &str) -> Result<Limit, String> {
-    let text = text.strip_prefix('@').unwrap_or(text);
-    if let Some(time) = TimeOfDay::parse(text) {
-        return local_time::zone().map(|_| Limit::OfDay(time));
-    }
-    let spec = local_time::offset_spec(&format!("{prefix}{}", local_time::as_offset(text)));
-    spec.map(Limit::Fixed).map_err(|of_range| {
-        // The message about a single time doesn't list the forms of an offset.
-        let reason = local_time::time_point(text).err().unwrap_or(of_range);
-        reason.replace("not a time: use ", "not a time: use 22:00, 'yesterday 22:00', ")
-    })
+fn until(text: &str) -> Result<TimeLimit, String> {
+    TimeLimit::until(text, local_time::zone)
 }
 
 fn tail(text: &str) -> Result<Tail, String> {
@@ -111,14 +89,16 @@ impl RangeArgs {
         let mut spec = offset;
         if let Some(since) = self.since {
             let times = since.to_spec(|time| {
-                Ok(OffsetSpec::Times { from: Some(moment(time, now_us, None)?), to: None })
+                moment(time, now_us, None)
+                    .map(|from| OffsetSpec::Times { from: Some(from), to: None })
             })?;
             spec = join(spec, times, "--since")?;
         }
         if let Some(until) = self.until {
             let start_us = spec.times(now_us).first().copied();
             let times = until.to_spec(|time| {
-                Ok(OffsetSpec::Times { from: None, to: Some(moment(time, now_us, start_us)?) })
+                moment(time, now_us, start_us)
+                    .map(|to| OffsetSpec::Times { from: None, to: Some(to) })
             })?;
             spec = join(spec, times, "--until")?;
         }
@@ -133,29 +113,9 @@ impl RangeArgs {
     }
 }
 
-impl Limit {
-    fn to_spec(
-        self,
-        of_day: impl FnOnce(TimeOfDay) -> Result<OffsetSpec, Failure>,
-    ) -> Result<OffsetSpec, Failure> {
-        match self {
-            Limit::OfDay(time) => of_day(time),
-            Limit::Fixed(spec) => Ok(spec),
-        }
-    }
-}
-
-/// The moment that a time of day means in the local zone; see [`TimeOfDay::resolve`].
+/// The moment that a time of day means in the local zone.
 fn moment(time: TimeOfDay, now_us: u64, start_us: Option<u64>) -> Result<TimePoint, Failure> {
-    let zone = local_time::zone().map_err(Failure::usage)?;
-    let timestamp = |micros: u64| {
-        let micros = i64::try_from(micros).unwrap_or(i64::MAX);
-        Timestamp::from_microsecond(micros).unwrap_or(Timestamp::MAX)
-    };
-    let moment = time.resolve(&zone, timestamp(now_us), start_us.map(timestamp));
-    let micros = moment.and_then(|moment| u64::try_from(moment.as_microsecond()).ok());
-    let outside = || Failure::usage("the time of day isn't between the years 1970 and 9999");
-    micros.map(TimePoint::InZone).ok_or_else(outside)
+    local_time::zone().and_then(|zone| time.moment(&zone, now_us, start_us)).map_err(Failure::usage)
 }
 
 /// Adds what a flag says to a range. Two parts fit together only as the two ends of a span of time.

@@ -1,7 +1,7 @@
 //! The words that people type, and the subcommands and flags that they stand for.
 
-use crate::cli::parsing::local_time::as_offset as since;
 use crate::text::offset_spec::OffsetSpec;
+use crate::text::time_limit::as_offset as since;
 
 /// Subcommands that never write.
 pub(super) const READERS: [&str; 5] = ["read", "info", "verify", "dump-index", "top"];

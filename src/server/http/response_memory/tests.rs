@@ -84,7 +84,7 @@ fn largest(method: &str, path: &str) -> (&'static [&'static str], Size) {
         ("GET", "/" | "/openapi.json" | "/v1/logs/{log}/cursors") => (&[JSON], Size::Large),
         ("HEAD", _)
         | ("GET", "/livez" | "/readyz" | "/startupz" | "/metrics")
-        | ("GET", "/v1/log" | "/v1/logs" | "/v1/topics" | "/v1/servers")
+        | ("GET", "/v1/log" | "/v1/logs" | "/v1/topics" | "/v1/servers" | "/v1/time")
         | (_, "/v1/bucket" | "/v1/bucket/flush")
         | (_, "/v1/groups" | "/v1/groups/{group}" | "/v1/groups/{group}/reset")
         | ("POST", "/" | "/v1/records" | "/v1/log/truncate")

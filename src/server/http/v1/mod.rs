@@ -1,7 +1,7 @@
 //! Version 1 of the HTTP interface, described in `docs/http.md`.
 //!
 //! - `routes`: all routes and their permissions
-//! - `append`, `single`, `list`, `about`, `servers`, `truncate`: one handler each
+//! - `append`, `single`, `list`, `about`, `servers`, `time`, `truncate`: one handler each
 //! - `logs`, `cursors`, `json_body`: named logs and cursors
 //! - `groups`: consumer groups
 //! - `topics`, `topic_append`, `topic_list`: topics; `topic_range` and `topic_merge` find and merge their records
@@ -45,6 +45,7 @@ mod servers;
 mod single;
 mod split;
 mod tag;
+mod time;
 mod topic_append;
 mod topic_list;
 mod topic_merge;
@@ -63,6 +64,7 @@ pub(super) use self::groups::{Groups, ResetGroup};
 pub(super) use self::logs::Logs;
 pub(super) use self::routes::resources;
 pub(super) use self::servers::{LogServer, NodeStatus, Servers};
+pub(super) use self::time::ParsedTime;
 pub(super) use self::topic_append::{PartitionAppended, TopicAppended};
 pub(super) use self::topics::Topics;
 pub(super) use self::truncate::{

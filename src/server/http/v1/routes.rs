@@ -1,8 +1,8 @@
 //! The routes of version 1, and the permission that each one requires.
 
 use super::{
-    about, append, bucket, cursors, groups, list, logs, servers, single, topic_append, topic_list,
-    topics, truncate,
+    about, append, bucket, cursors, groups, list, logs, servers, single, time, topic_append,
+    topic_list, topics, truncate,
 };
 use crate::server::admission::{Access, Action, Need};
 use crate::server::http::resource::Resource;
@@ -36,6 +36,7 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         about(Resource::at("/v1/log")),
         truncate(Resource::at("/v1/log/truncate")),
         Resource::at("/v1/servers").with(servers::__path_servers, servers::servers, Access::Known),
+        Resource::at("/v1/time").with(time::__path_parse_time, time::parse_time, Access::Known),
         bucket_status,
         bucket_flush,
         Resource::at("/v1/logs").with(logs::__path_list_logs, logs::list_logs, Access::Known),
