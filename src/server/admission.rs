@@ -479,6 +479,17 @@ impl Caller {
         allowed.map(|(action, _)| action.to_string()).collect()
     }
 
+    /// Whether the caller may create a topic of some name. A custom model's patterns can be anything, so the names of
+    /// `known` topics are tried, too.
+    pub(super) fn may_create_topics<'a>(
+        &self,
+        mut known: impl Iterator<Item = &'a LogName>,
+    ) -> bool {
+        let Some((guard, _)) = &self.identity else { return true };
+        let may_create = |name: &LogName| self.surely_may(name, Need::CreateTopic);
+        known.any(may_create) || guard.sample_topics().iter().any(may_create)
+    }
+
     /// Whether the caller may read a log but not use its cursors, which no stored rule can allow.
     pub(super) fn lacks_cursors(&self, log: &LogName) -> bool {
         self.surely_may(log, Need::Read) && !self.may_by_file(log, Need::InFile(Action::Consume))

@@ -43,6 +43,12 @@ pub(crate) struct GroupDocument {
     assignments: Vec<MemberDocument>,
     /// All partitions of the group's topics, sorted by topic and number.
     partitions: Vec<PartitionDocument>,
+    /// The topics in which the caller may reset it. Only HTTP shows this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) may_reset: Option<Vec<String>>,
+    /// Whether the caller may delete it. Only HTTP shows this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) may_delete: Option<bool>,
 }
 
 /// A member of a group.
@@ -141,6 +147,8 @@ impl From<GroupStatus> for GroupDocument {
             summary: group.summary.into(),
             assignments: group.members.into_iter().map(MemberDocument::from).collect(),
             partitions: group.partitions.into_iter().map(PartitionDocument::from).collect(),
+            may_reset: None,
+            may_delete: None,
         }
     }
 }

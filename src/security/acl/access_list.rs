@@ -73,6 +73,11 @@ impl AccessList {
         self.rules.get().allows(subject, log, action)
     }
 
+    /// The objects of the rules that may allow `admin`.
+    pub(in crate::security) fn admin_objects(&self) -> Vec<String> {
+        self.rules.get().admin_objects.iter().cloned().collect()
+    }
+
     /// Reloads the files if they changed. If they can't be used, the old rules stay. Call this every second. It blocks
     /// on the disk, so async code must not call it.
     pub fn reload_if_changed(&self) -> Reload {

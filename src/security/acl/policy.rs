@@ -92,6 +92,20 @@ impl Policy {
         let describe = Action::Describe.as_str();
         (0..self.rules.len()).filter(|index| self.rules[*index].0[at].contains(describe)).collect()
     }
+
+    /// The objects of the rules whose action is `admin`, or may be a pattern for it.
+    pub(super) fn admin_objects(&self, model: &Model) -> BTreeSet<String> {
+        let names = model.fields("p").unwrap_or_default();
+        let field = |fields: &[String], name: &str| {
+            fields.get(names.iter().position(|it| *it == name)?).cloned()
+        };
+        let may_be_admin = |fields: &[String]| {
+            let action = field(fields, "act").and_then(|name| Action::from_name(&name));
+            action.is_none_or(|action| action == Action::Admin)
+        };
+        let rules = self.rules.iter().filter(|(fields, _)| may_be_admin(fields));
+        rules.filter_map(|(fields, _)| field(fields, "obj")).collect()
+    }
 }
 
 /// Explains a line that `acl export` has printed.

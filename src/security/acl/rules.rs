@@ -24,6 +24,7 @@ pub(in crate::security) struct Rules {
     /// Only these rules allow `describe`, because they name it. A pattern for all actions would otherwise allow it
     /// where the policy denies all the others by name.
     with_describe: BTreeSet<usize>,
+    pub(super) admin_objects: BTreeSet<String>,
 }
 
 /// Where verdicts come from.
@@ -52,6 +53,7 @@ impl Rules {
         let effect = model.effect;
         let is_built_in = model.is_built_in();
         let with_describe = policy.rules_with_describe(&model);
+        let admin_objects = policy.admin_objects(&model);
         let evaluator = Evaluator::new(model, &policy).map_err(error)?;
         // Only evaluating a matcher shows whether it can be evaluated.
         let trial = Request { subject: "somebody", object: ANY_LOG, action: Action::Produce };
@@ -62,7 +64,7 @@ impl Rules {
             Source::Casbin(Box::new(evaluator))
         };
         let rules = policy.rules.into_iter().map(|(_, rule)| rule).collect();
-        Ok(Rules { source, effect, rules, with_describe })
+        Ok(Rules { source, effect, rules, with_describe, admin_objects })
     }
 
     /// Decides whether `subject` may do this with the log of this name, and finds the rule that says so.

@@ -6,6 +6,8 @@
 use std::sync::atomic::Ordering;
 
 use super::{DenialDetails, Guard};
+use crate::log::LogName;
+use crate::log::access::Operation;
 use crate::security::access_error::{AccessError, CredentialKind, quoted};
 use crate::security::identity::Identity;
 use crate::security::need::{Need, Resource};
@@ -110,6 +112,22 @@ impl Guard {
         self.require_unexpired(&identity.subject, need.action())
             .map_err(|_| AccessError::Unauthenticated(CredentialKind::Outdated))?;
         self.require_allowed(identity, on, need)
+    }
+
+    /// A name for each rule that may allow creating a topic, and one for the rules that cover all names. Trying these
+    /// tells whether a caller may create any topic.
+    pub(crate) fn sample_topics(&self) -> Vec<LogName> {
+        let mut patterns = vec!["*".to_owned()];
+        if let Some(list) = &self.access_list {
+            patterns.extend(list.admin_objects());
+        }
+        if let Stored::Trusted(access) = self.stored() {
+            let rules = access
+                .rules()
+                .filter(|it| matches!(it.operation, Operation::Create | Operation::All));
+            patterns.extend(rules.map(|rule| rule.name.clone()));
+        }
+        patterns.iter().filter_map(|it| LogName::new(&it.replace('*', "any")).ok()).collect()
     }
 }
 

@@ -13,7 +13,7 @@ use super::super::problem::Problem;
 use super::super::query::{Query, positive, truth};
 use super::super::request_error::RequestError;
 use super::json_body;
-use crate::log::ResetOptions;
+use crate::log::{LogName, ResetOptions};
 use crate::server::admission::Need;
 use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
 use crate::text::offset_spec::OffsetSpec;
@@ -89,8 +89,24 @@ pub(super) async fn get_group(context: Context, request: Request) -> Result<Resp
     let name = group_name(&request)?;
     context.caller.require_group(&name, Need::SeeGroup)?;
     Query::of(&request, &[])?;
-    let group = context.app.logs.set()?.describe_group(name, context.caller.clone()).await?;
-    Ok(document(&GroupDocument::from(group))?)
+    let Context { app, caller, .. } = context;
+    let logs = app.logs.set()?;
+    let group = logs.describe_group(name.clone(), caller.clone()).await?;
+
+    let may_use = caller.may_in_group(&name, Need::UseGroup);
+    let may_read = |topic: &str| LogName::new(topic).is_ok_and(|it| caller.may(&it, Need::Read));
+    let topics = group.summary.topics.iter().map(|lag| lag.topic.clone());
+    let may_reset = topics.filter(|topic| may_use && may_read(topic)).collect();
+    // The group may also have offsets in topics that the caller can't see.
+    let catalog = logs.backend.cached_catalog().unwrap_or_default();
+    let its_logs = catalog.logs_of_group(&name).unwrap_or_default();
+    let may_delete = caller.may_in_group(&name, Need::DeleteGroup)
+        && its_logs.iter().all(|(log, _)| caller.may_delete_with_group(&name, log));
+
+    let mut described = GroupDocument::from(group);
+    described.may_reset = Some(may_reset);
+    described.may_delete = Some(may_delete);
+    Ok(document(&described)?)
 }
 
 /// Reset a consumer group

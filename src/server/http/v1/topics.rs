@@ -33,6 +33,8 @@ pub(in crate::server::http) struct Topics {
     topics: Vec<TopicDocument>,
     /// The `after` for the next page; `null` if there is none.
     next_after: Option<String>,
+    /// Whether the caller may create a topic of some name.
+    may_create: bool,
 }
 
 fn whole(topic: &TopicSummary, caller: &Caller) -> Result<Response, ServiceError> {
@@ -64,8 +66,10 @@ pub(super) async fn list_topics(context: Context, request: Request) -> Result<Re
     let (topics, next_after) = app.logs.set()?.topics(after, limit, is_listed).await?;
     let listed =
         |topic: &TopicSummary| TopicDocument::listed(topic, Some(caller.permissions(&topic.name)));
+    let may_create = caller.may_create_topics(topics.iter().map(|topic| &topic.name));
     let topics = topics.iter().map(listed).collect();
-    Ok(document(&Topics { topics, next_after: next_after.map(|name| name.to_string()) })?)
+    let next_after = next_after.map(|name| name.to_string());
+    Ok(document(&Topics { topics, next_after, may_create })?)
 }
 
 /// Describe a topic
