@@ -304,6 +304,9 @@ impl<'a> BackupPass<'a> {
         if let Some(baselines) = &cut.baselines {
             self.own(self.backup.add_baselines(baselines))?;
         }
+        if cut.allows_columns && (cut.has_columns || self.backup.compresses) {
+            self.own(self.backup.mark_columns())?;
+        }
         let mut finished = self.copy_all(checked, is_first, outcome)?;
         self.note_beginnings(&finished)?;
 

@@ -13,7 +13,7 @@ use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
     Baselines, CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, LogReader,
-    MissingFiles, Offset,
+    MissingFiles, Offset, StoredFeature,
 };
 
 /// A directory or a server. A `LogEntry` stands for the log with its id, never for one that was created in its place.
@@ -97,6 +97,11 @@ pub(crate) struct Cut {
     pub(super) has_stored_access: bool,
     /// Whether a server's ACL keeps logs out of the list that the caller gets.
     pub(super) hides_logs: bool,
+    /// Whether the source compresses in columns.
+    pub(crate) has_columns: bool,
+    /// Whether a copy may do so. A server with `--compatible-with` forbids it. A directory doesn't show whether its
+    /// server has that flag, so it allows only the formats that it has.
+    pub(crate) allows_columns: bool,
 }
 
 impl Cut {
@@ -107,7 +112,15 @@ impl Cut {
         has_stored_access: bool,
     ) -> Cut {
         let logs = logs.into_iter().map(|log| (log.0.id, log)).collect();
-        Cut { logs, ids, baselines, has_stored_access, hides_logs: false }
+        Cut {
+            logs,
+            ids,
+            baselines,
+            has_stored_access,
+            hides_logs: false,
+            has_columns: false,
+            allows_columns: false,
+        }
     }
 
     #[cfg(feature = "program")]
@@ -136,7 +149,11 @@ impl Cut {
         let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
         let ids = KeptIds::of(&catalog);
         let has_stored_access = !catalog.access().is_empty();
-        Ok(Cut::new(logs.collect(), ids, catalog.baselines_for_copies(), has_stored_access))
+        let mut cut =
+            Cut::new(logs.collect(), ids, catalog.baselines_for_copies(), has_stored_access);
+        cut.has_columns = catalog.uses(StoredFeature::ColumnBlocks);
+        cut.allows_columns = cut.has_columns;
+        Ok(cut)
     }
 
     /// The same cut, as if no records of these logs had been deleted.

@@ -30,7 +30,7 @@ use crate::log::copies::bucket::{BucketCopy, Committed, Key, Manifest, Save};
 use crate::log::fs::FileSystem;
 use crate::log::{
     BucketState, CatalogError, CatalogReader, Cursor, Eviction, Frames, LogEntry, LogError, LogId,
-    LogName, ONLY_GAPS, ObjectId, Offset,
+    LogName, ONLY_GAPS, ObjectId, Offset, StoredFeature,
 };
 use crate::text::time::now_us;
 
@@ -196,6 +196,10 @@ impl Restore {
         let catalog = download::catalog(&self.bucket, &self.manifest)?;
         if let Some(baselines) = &catalog.baselines {
             target.add_baselines(baselines)?;
+        }
+        // The records that stay in the bucket are in columns, too.
+        if catalog.uses(StoredFeature::ColumnBlocks) {
+            target.mark_columns()?;
         }
 
         let mut ends = BTreeMap::new();

@@ -23,6 +23,8 @@ pub(crate) struct CatalogVersion {
     pub(crate) baselines: Option<Baselines>,
     pub(crate) has_stored_access: bool,
     pub(crate) hides_logs: bool,
+    pub(crate) has_columns: bool,
+    pub(crate) allows_columns: bool,
 }
 
 impl Client {
@@ -67,10 +69,20 @@ impl Client {
 
         let has_stored_access = logs.iter().any(|log| log.has_stored_access);
         let hides_logs = logs.iter().any(|log| log.hides_logs);
+        let has_columns = logs.iter().any(|log| log.has_columns);
+        let allows_columns = logs.iter().any(|log| log.allows_columns);
         let logs: Option<_> = logs.into_iter().map(parse).collect();
         let logs = logs.ok_or_else(|| invalid("log"))?;
         let ids = parse_ids(pages).ok_or_else(|| invalid("list of transactional ids"))?;
-        Ok(CatalogVersion { logs, ids, baselines, has_stored_access, hides_logs })
+        Ok(CatalogVersion {
+            logs,
+            ids,
+            baselines,
+            has_stored_access,
+            hides_logs,
+            has_columns,
+            allows_columns,
+        })
     }
 
     /// The logs that the caller may consume, without their offsets. Unlike [`Client::list_logs`], this also works if

@@ -128,7 +128,9 @@ impl Transfer<'_> {
         }
         if let Some(codec) = chunk.codec() {
             self.partition.codec = Some(codec);
-            self.session.own(self.copy.compress())?;
+        }
+        if chunk.codec().is_some() || self.copy.is_compressed() {
+            self.session.own(self.copy.compress(self.session.backup))?;
         }
         for batch in &chunk.batches {
             self.write_batch(batch)?;

@@ -220,6 +220,8 @@ impl Server for Fake {
                 logs: self.live()?.entries().into_iter().map(|log| (log, Offset(0))).collect(),
                 ids: KeptIds::default(),
                 baselines: None,
+                has_columns: false,
+                allows_columns: false,
                 has_stored_access: false,
                 hides_logs: false,
             })

@@ -216,7 +216,7 @@ fn the_first_compaction_sees_all_keys_of_copied_packs() {
 fn a_pack_ends_at_64_mib() {
     let dir = tempfile::tempdir().unwrap();
     let (backup, mut copy) = open_on(Arc::new(OsFileSystem), dir.path(), 0).unwrap();
-    copy.compress().unwrap();
+    copy.compress(&backup).unwrap();
     let value = vec![0; 1 << 20];
     (0..65).for_each(|offset| put(&mut copy, offset, &value).unwrap());
     // Like a kill, this loses the pack that is being written.

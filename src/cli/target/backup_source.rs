@@ -106,13 +106,15 @@ impl Source for Target {
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let catalog = server.call(server.client.catalog(only))?;
-                Ok(Cut::new(
+                let mut cut = Cut::new(
                     catalog.logs,
                     catalog.ids,
                     catalog.baselines,
                     catalog.has_stored_access,
-                )
-                .hiding_logs(catalog.hides_logs))
+                );
+                cut.has_columns = catalog.has_columns;
+                cut.allows_columns = catalog.allows_columns;
+                Ok(cut.hiding_logs(catalog.hides_logs))
             }
         }
     }

@@ -106,8 +106,7 @@ impl Checkpoint {
             codec::write_groups(message, 10, &self.catalog);
             codec::transactions::write_states(message, 11, &self.catalog);
             codec::write_bucket(message, 12, &self.catalog);
-            codec::write_features(message, |flag| flag.checkpoint, 16, &self.catalog);
-            codec::write_access(message, 21, &self.catalog);
+            codec::write_features(message, |flag| flag.checkpoint, 16, 21, &self.catalog);
         })
     }
 
@@ -163,8 +162,7 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             let catalog = codec::read_groups(message, 10, catalog)?;
             let catalog = codec::transactions::read_states(message, 11, catalog)?;
             let catalog = codec::read_bucket(message, 12, catalog)?;
-            let catalog = codec::read_features(message, |flag| flag.checkpoint, 16, catalog)?;
-            Arc::new(codec::read_access(message, 21, catalog)?)
+            Arc::new(codec::read_features(message, |flag| flag.checkpoint, 16, 21, catalog)?)
         },
     };
 

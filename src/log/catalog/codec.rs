@@ -59,7 +59,7 @@ const BUCKET_FIELD: u8 = 9;
 /// also says that there have been some.
 const BASELINES_FIELD: u8 = 13;
 
-/// The field with the ACL rules and users, which also says that there have been some. It follows the features' flags.
+/// The field with the ACL rules and users, which also says that there have been some. It lies among the flags.
 const ACCESS_FIELD: u8 = 18;
 
 /// The field with the catalog's transactional ids.
@@ -100,22 +100,25 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
         write_states(message, TRANSACTIONS_FIELD, catalog);
         write_bucket(message, BUCKET_FIELD, catalog);
-        write_features(message, |flag| flag.catalog, BASELINES_FIELD, catalog);
-        write_access(message, ACCESS_FIELD, catalog);
+        write_features(message, |flag| flag.catalog, BASELINES_FIELD, ACCESS_FIELD, catalog);
     })
 }
 
-/// Writes the flags of the stored features. The baselines and the staged logs lie among them, in two adjacent fields.
+/// Writes the flags of the stored features. The baselines and the staged logs lie among them, in two adjacent fields,
+/// and so do the ACL rules and users.
 pub(super) fn write_features(
     message: &mut MessageWriter,
     field_of: fn(Flag) -> u8,
     baselines_field: u8,
+    access_field: u8,
     catalog: &Catalog,
 ) {
     catalog.features.write(message, field_of, ..baselines_field);
     write_baselines(message, baselines_field, catalog);
     write_staged(message, baselines_field + 1, catalog);
-    catalog.features.write(message, field_of, baselines_field..);
+    catalog.features.write(message, field_of, baselines_field..access_field);
+    write_access(message, access_field, catalog);
+    catalog.features.write(message, field_of, access_field..);
 }
 
 /// Adds what [`write_features`] has written to the catalog.
@@ -123,6 +126,7 @@ pub(super) fn read_features(
     message: &mut MessageReader<'_>,
     field_of: fn(Flag) -> u8,
     baselines_field: u8,
+    access_field: u8,
     mut catalog: Catalog,
 ) -> Result<Catalog, DecodeError> {
     let flagged = catalog.features.read(message, field_of, ..baselines_field)?;
@@ -133,7 +137,9 @@ pub(super) fn read_features(
 
     catalog.baselines = message.message(baselines_field, Baselines::read)?;
     let mut catalog = read_staged(message, baselines_field + 1, catalog)?;
-    catalog.features.read(message, field_of, baselines_field..)?;
+    catalog.features.read(message, field_of, baselines_field..access_field)?;
+    let mut catalog = read_access(message, access_field, catalog)?;
+    catalog.features.read(message, field_of, access_field..)?;
     Ok(catalog)
 }
 
@@ -180,14 +186,14 @@ fn read_staged(
     Some(catalog).filter(has_distinct_ids).ok_or(MALFORMED)
 }
 
-pub(super) fn write_access(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
+fn write_access(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
     if catalog.features.contains(StoredFeature::Access) {
         message.message(field, |message| access::codec::write_table(message, &catalog.access));
     }
 }
 
 /// Adds the ACL rules and users in a field to the catalog.
-pub(super) fn read_access(
+fn read_access(
     message: &mut MessageReader<'_>,
     field: u8,
     mut catalog: Catalog,
@@ -350,8 +356,7 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
         let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
         let catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
-        let catalog = read_features(message, |flag| flag.catalog, BASELINES_FIELD, catalog)?;
-        read_access(message, ACCESS_FIELD, catalog)
+        read_features(message, |flag| flag.catalog, BASELINES_FIELD, ACCESS_FIELD, catalog)
     })
 }
 

@@ -26,6 +26,8 @@ pub(crate) enum StoredFeature {
     SwapEnds,
     /// ACL rules or users have been stored.
     Access,
+    /// Packs may have blocks in columns, on the disk or in the bucket.
+    ColumnBlocks,
 }
 
 struct Row {
@@ -64,7 +66,12 @@ pub(crate) struct Gate {
 }
 
 /// A feature has a gate for as long as one of [`Release::OLDER`] can't read it.
-pub(super) const GATES: &[Gate] = &[];
+pub(super) const GATES: &[Gate] = &[Gate {
+    feature: StoredFeature::ColumnBlocks,
+    since: Release::V0_2_0,
+    obstacle: "records are compressed in columns",
+    waiting: "compressed records take more space",
+}];
 
 /// The rows are in the order of the variants, and their flags in the order of their fields. Flags and marks outlive a
 /// gate: servers act on them, and they make an older program reject a directory instead of misreading it.
@@ -102,6 +109,11 @@ const TABLE: &[Row] = &[
         mark: None,
     },
     Row { feature: StoredFeature::Access, flag: None, mark: None },
+    Row {
+        feature: StoredFeature::ColumnBlocks,
+        flag: Some(Flag { catalog: 19, checkpoint: 22 }),
+        mark: Some(Mark { tail: 25, command: 26 }),
+    },
 ];
 
 impl StoredFeature {

@@ -19,6 +19,7 @@ use super::cached::{Cached, read_cached};
 use super::change::{Change, Edit};
 use super::checkpoint::Checkpoint;
 use super::cursor::Cursor;
+use super::feature::StoredFeature;
 use super::folder::LogsFolder;
 use super::state::Catalog;
 use super::tail;
@@ -298,6 +299,14 @@ impl CatalogFile {
         let mut catalog = transaction.catalog();
         change(&mut catalog);
         transaction.write(catalog, None)
+    }
+
+    /// Puts a feature into use, unless it is. Creates the file if there is none.
+    pub(in crate::log) fn mark(&self, feature: StoredFeature) -> Result<(), LogError> {
+        if self.load()?.features.contains(feature) {
+            return Ok(());
+        }
+        self.change(Change::Use(feature)).map(drop)
     }
 
     /// Replaces a file that has a tail by one without. Afterwards all that the tail had is durable, and older versions

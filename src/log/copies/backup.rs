@@ -9,7 +9,7 @@
 //! - A new log is marked until its whole topic is copied. `unfinished` explains this.
 //! - A log with transactions is marked as a backup's in its file `outcomes`. `outcomes` explains that file.
 //! - A log's bounds claim no record that was pruned or isn't durable. `log_copy` explains them.
-//! - The catalog has the mark for compressed batches before any log has such a batch.
+//! - The catalog has the mark for compressed batches before any log has such a batch, and likewise for columns.
 
 pub(crate) mod as_of;
 #[cfg(feature = "program")]
@@ -251,6 +251,11 @@ impl BackupDir {
             self.has_marked_batches.store(true, Ordering::Release);
         }
         Ok(())
+    }
+
+    /// Lets the logs that are opened from now on compress in columns. Version 0.1.9 can't read the backup afterwards.
+    pub(crate) fn mark_columns(&self) -> Result<(), LogError> {
+        self.logs.catalog().file.mark(StoredFeature::ColumnBlocks)
     }
 
     /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error, unless it only lacks

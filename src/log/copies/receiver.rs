@@ -11,6 +11,7 @@
 //!    old value nor its new one.
 
 use std::iter;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::log::base::format::frame_source::FrameSource;
@@ -239,11 +240,9 @@ impl Receiver {
         self.log.append_received(&batch, &mut self.buffer)?;
         if self.compresses && active(&self.log) > before {
             self.log.commit(self.log.append_offset());
-            self.log.pack(&PackOptions {
-                compress: true,
-                layout: self.layout,
-                ..PackOptions::default()
-            })?;
+            let options =
+                PackOptions { compress: true, layout: self.layout, ..PackOptions::default() };
+            self.log.pack_in_layout(&options, &mut |_| ControlFlow::Continue(()))?;
         }
         Ok(())
     }

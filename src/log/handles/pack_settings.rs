@@ -3,18 +3,19 @@
 use std::time::Duration;
 
 use crate::log::base::types::{LogError, Offset, max_segment_age};
-use crate::log::catalog::{Catalog, LogEntry, LogSettings};
+use crate::log::catalog::{Catalog, LogEntry, LogSettings, StoredFeature};
 use crate::log::log::Log;
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::single::packing::options::PackOptions;
 
 impl Catalog {
-    /// How the new packs of a log are written. Only partition 0 has to be in this catalog, unless it is `log` itself.
+    /// How the new packs of a log are written.
     pub(crate) fn pack_layout(&self, log: &LogEntry) -> PackLayout {
-        let has_codec = |log: &LogEntry| log.definition.codec().is_some();
-        let has_large_blocks =
-            has_codec(log) || self.first_partition_of(log).is_some_and(has_codec);
-        PackLayout { has_large_blocks, ..PackLayout::default() }
+        PackLayout {
+            omits_count: false,
+            has_columns: self.uses(StoredFeature::ColumnBlocks),
+            n_halvings: PackLayout::halvings_for(|number| self.has_partition(log, number)),
+        }
     }
 }
 

@@ -6,10 +6,12 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
+use crate::log::base::format::compression::CAN_COMPRESS;
 use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::base::system::dir::SegmentFiles;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{LogError, Offset};
+use crate::log::catalog::{CatalogFile, LogsFolder, StoredFeature};
 use crate::log::log::Log;
 use crate::log::log::producers::unserved;
 use crate::log::segment::Segment;
@@ -31,7 +33,8 @@ impl Log {
     /// meanwhile. Call [`Log::seal`] first to include the newest records.
     ///
     /// A pass may leave work for the next one: keys that didn't fit into memory, packs that have become small enough to
-    /// merge, and delete markers. Before it compacts, it saves the table by which a server recognizes retries.
+    /// merge, and delete markers. Before it compacts, it saves the table by which a server recognizes retries. The
+    /// first pass that compresses notes its format in the file `logs/catalog`, which it creates if necessary.
     ///
     /// # Errors
     /// `Corrupt`, `Damaged`, `Closed`, `DiskFull` or an I/O error. Packs that were finished stay, and no record is
@@ -47,6 +50,37 @@ impl Log {
     /// # Errors
     /// The errors of [`Log::pack`].
     pub(crate) fn pack_with(
+        &self,
+        options: &PackOptions,
+        progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
+    ) -> Result<Packed, LogError> {
+        let mut options = options.clone();
+        if !options.layout.has_columns && self.would_compress(&options) {
+            // The pass may have to free a full disk, so it does without columns if the catalog can't be written.
+            options.layout.has_columns = self.mark_columns().is_ok();
+        }
+        self.pack_in_layout(&options, progress)
+    }
+
+    /// Whether a pass may write a compressed pack.
+    fn would_compress(&self, options: &PackOptions) -> bool {
+        let is_wanted = options.compress || options.compress_to > Offset(0);
+        let may_write = if options.compact {
+            is_wanted || self.view.segments().iter().any(|segment| segment.is_compressed())
+        } else {
+            is_wanted && self.pack_status().uncompressed_bytes > 0
+        };
+        CAN_COMPRESS && may_write && self.permanent_rejection().is_none()
+    }
+
+    /// Makes the catalog of the log's directory say that packs have blocks in columns.
+    fn mark_columns(&self) -> Result<(), LogError> {
+        let root = self.dir.as_named().map_or_else(|| self.dir.clone(), |(root, _)| root);
+        CatalogFile::new(LogsFolder::of(&root)).mark(StoredFeature::ColumnBlocks)
+    }
+
+    /// Like [`Log::pack_with`], but uses columns only if `options.layout` has them. A copy's source decides that.
+    pub(in crate::log) fn pack_in_layout(
         &self,
         options: &PackOptions,
         mut progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,

@@ -17,7 +17,7 @@ use crate::error::StableCode;
 use crate::log::copies::backup::kept_ids::KeptId;
 use crate::log::{
     Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogId, LogName, LogSummary,
-    Offset, TransactionOutcome,
+    Offset, StoredFeature, TransactionOutcome,
 };
 use crate::server::admission::{Action, Caller, Need};
 use crate::service::LogHandle;
@@ -53,6 +53,7 @@ pub(super) async fn catalog(
     }
 
     let (stable, catalog) = logs.cut_for_client().await.map_err(|error| status(&error))?;
+    let allows_columns = logs.backend.may_store(StoredFeature::ColumnBlocks);
     let with_summaries = request.get_ref().with_summaries;
     let wants_ids = request.get_ref().with_transactional_ids;
     let ids = wants_ids.then(|| id_parts(Arc::clone(&catalog), target::caller(&request)));
@@ -62,6 +63,7 @@ pub(super) async fn catalog(
     };
     let baselines = catalog.baselines_for_copies();
     let has_stored_access = !catalog.access().is_empty();
+    let has_columns = catalog.uses(StoredFeature::ColumnBlocks);
     let mut last = None;
     let logs = iter::from_fn(move || {
         let log = catalog.logs_after(last.as_ref()).find(|log| is_wanted(&log.name))?.clone();
@@ -70,7 +72,13 @@ pub(super) async fn catalog(
     });
     let parts =
         logs.flat_map(move |log| parts(stable.of(&log), log, baselines.as_ref(), with_summaries));
-    let parts = parts.map(move |part| v1::CatalogPart { has_stored_access, hides_logs, ..part });
+    let parts = parts.map(move |part| v1::CatalogPart {
+        has_stored_access,
+        hides_logs,
+        has_columns,
+        allows_columns,
+        ..part
+    });
     Ok(Box::pin(stream::iter(parts.chain(ids.into_iter().flatten()).map(Ok))))
 }
 
@@ -112,6 +120,8 @@ fn parts(
         transactional_ids: None,
         has_stored_access: false,
         hides_logs: false,
+        has_columns: false,
+        allows_columns: false,
         deleted_log_ids: Vec::new(),
         baselines: baselines.map(|all| all.of_one(log.id).encode().into()),
         summary: with_summary.then(|| LogSummary::of(&log, &[], None).into()),

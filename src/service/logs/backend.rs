@@ -40,7 +40,7 @@ pub(crate) trait Backend: Send + Sync {
 
     /// Whether a feature may be stored; see [`LogTable::may_write_formats_of`].
     fn may_store(&self, feature: StoredFeature) -> bool {
-        feature.gate().is_none_or(|gate| self.table().may_write_formats_of(gate.since))
+        feature.gate().is_none() || self.table().may_store(feature)
     }
 
     /// The retention of logs without settings of their own.
@@ -233,6 +233,11 @@ pub(crate) trait LogTable: Send + Sync {
     /// cluster stays compatible with an older release, or while a member may run one. Never blocks.
     fn may_write_formats_of(&self, release: Release) -> bool {
         self.compatible_with().is_none_or(|older| release <= older)
+    }
+
+    /// Whether a feature has no gate, or its gate is open.
+    fn may_store(&self, feature: StoredFeature) -> bool {
+        feature.gate().is_none_or(|gate| self.may_write_formats_of(gate.since))
     }
 
     /// The number of named logs whose files are open.

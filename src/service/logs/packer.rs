@@ -63,8 +63,8 @@ use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::WholeLog;
 use crate::error::StableCode;
 use crate::log::{
-    Catalog, CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId, LogSettings,
-    Offset, PackOptions, PackStatus, Waiting, max_segment_bytes,
+    Catalog, CatalogError, Change, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId,
+    LogSettings, Offset, PackOptions, PackStatus, StoredFeature, Waiting, max_segment_bytes,
 };
 use crate::retention::enforcer::RetainedLog;
 use crate::service::{Background, TemporaryBytes};
@@ -163,6 +163,7 @@ impl Packer {
         let table = Arc::clone(&self.table);
         self.has_baselines = catalog.baselines.is_some();
         let does_any_compress = table.does_any_member_compress();
+        self.mark_columns(&catalog, does_any_compress);
         let mut previous = std::mem::take(states);
         for entry in catalog.logs() {
             let policy = self.policy(&catalog, entry, does_any_compress);
@@ -182,6 +183,22 @@ impl Packer {
             states.extend(is_known.then_some((entry.id, state)));
         }
         table.backlogs().retain(|log| states.contains_key(log));
+    }
+
+    /// Lets the leader put blocks in columns into use, once records are to be compressed. It does so before its own
+    /// first pass, since a follower's pass may come earlier, and a pack keeps the format that it was written in.
+    fn mark_columns(&self, catalog: &Catalog, does_any_compress: bool) {
+        let table = &self.table;
+        let feature = StoredFeature::ColumnBlocks;
+        if !catalog.uses(feature)
+            && let Some(term) = table.leading_term()
+            && table.may_store(feature)
+            && (table.bucket().is_some()
+                || catalog.logs().any(|log| catalog.is_compressed(log, does_any_compress)))
+            && let Err(error) = table.commit_as_leader(term, Change::Use(feature))
+        {
+            tracing::debug!(%error, "records aren't compressed in columns yet");
+        }
     }
 
     fn options(&self, settings: &LogSettings, compress: bool) -> PackOptions {

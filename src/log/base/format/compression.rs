@@ -7,9 +7,9 @@
 mod tests;
 
 #[cfg(not(feature = "zstd"))]
-pub(in crate::log) use compress as compress_large;
+pub(in crate::log) use compress as compress_block;
 #[cfg(feature = "zstd")]
-pub(in crate::log) use with_c_library::{compress, compress_large, decode};
+pub(in crate::log) use with_c_library::{compress, compress_block, decode};
 #[cfg(not(feature = "zstd"))]
 pub(in crate::log) use with_ruzstd::decode;
 
@@ -38,13 +38,13 @@ pub(in crate::log) const fn compress(_: &[u8]) -> Option<Vec<u8>> {
 mod with_c_library {
     use std::cell::RefCell;
 
-    use ::zstd::zstd_safe::{CCtx, DCtx};
+    use ::zstd::zstd_safe::{CCtx, DCtx, compress_bound};
 
-    /// Higher levels save a few percent of a 32 KiB block, at half the speed.
-    const LEVEL: i32 = 1;
+    /// The level for data that a client waits for.
+    const FAST_LEVEL: i32 = 1;
 
-    /// A large block replaces batches that Kafka's producers compress at this level by default.
-    const LARGE_BLOCK_LEVEL: i32 = 3;
+    /// The default level of the program `zstd`, and of Kafka's producers, whose batches a block may replace.
+    const BLOCK_LEVEL: i32 = 3;
 
     thread_local! {
         static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
@@ -53,18 +53,18 @@ mod with_c_library {
 
     /// `None` if the result wouldn't be shorter.
     pub(in crate::log) fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
-        compress_at(bytes, LEVEL)
+        compress_at(bytes, FAST_LEVEL).filter(|compressed| compressed.len() < bytes.len())
     }
 
-    /// Like [`compress`], but takes more time to find repetitions that lie far apart.
-    pub(in crate::log) fn compress_large(bytes: &[u8]) -> Option<Vec<u8>> {
-        compress_at(bytes, LARGE_BLOCK_LEVEL)
+    /// Takes more time than [`compress`] to find repetitions that lie far apart. The result may be longer than `bytes`.
+    pub(in crate::log) fn compress_block(bytes: &[u8]) -> Option<Vec<u8>> {
+        compress_at(bytes, BLOCK_LEVEL)
     }
 
     fn compress_at(bytes: &[u8], level: i32) -> Option<Vec<u8>> {
-        let mut out = Vec::with_capacity(bytes.len());
+        let mut out = Vec::with_capacity(compress_bound(bytes.len()));
         COMPRESSOR.with_borrow_mut(|context| context.compress(&mut out, bytes, level)).ok()?;
-        (out.len() < bytes.len()).then_some(out)
+        Some(out)
     }
 
     /// Decodes at most `max_bytes` into the empty `out`, and allocates no more.

@@ -16,9 +16,11 @@ mod tail;
 
 pub(in crate::log) use decode::{
     MAX_NUMBERS_BYTES, MAX_UNCHECKSUMMED_TAIL_BYTES, decode, decode_with, has_right_checksum,
-    is_unchecksummed_tail, numbers_after_value,
+    is_unchecksummed_tail, numbers_after_value, rest_of,
 };
-pub(in crate::log) use encode::{BatchFields, Stamp, encode, encode_again, encode_into};
+pub(in crate::log) use encode::{
+    BatchFields, Stamp, encode, encode_again, encode_into, encode_with_rest,
+};
 pub(in crate::log) use head::{
     HEAD_BYTES, MAX_TOMBSTONE_BYTES, VALUE_HEAD_BYTES, end_of_value, has_value, may_be_tombstone,
     may_start_with,

@@ -5,6 +5,7 @@
 pub(in crate::log) mod batch_codec;
 pub(crate) mod batch_decoders;
 pub(in crate::log) mod checksum;
+pub(in crate::log) mod columns;
 pub(in crate::log) mod compression;
 pub(in crate::log) mod content;
 pub(in crate::log) mod frame;

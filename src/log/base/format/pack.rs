@@ -41,6 +41,7 @@ const KIND_LOST: u64 = 6;
 const KIND_BATCH: u64 = 7;
 const KIND_COUNTED_HEAD: u64 = 8;
 const KIND_COUNTED_COMPRESSED_HEAD: u64 = 9;
+const KIND_COLUMNS: u64 = 10;
 
 /// Gives a head with a count the length of one without. Older versions would take another length for damage.
 const HEAD_PADDING: [u8; 3] = [0; 3];
@@ -192,11 +193,21 @@ fn read_head_numbers(
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum BlockKind {
     Raw,
+    /// The frames are compressed as they are.
     Zstd,
+    /// The values are compressed apart from the other fields. Version 0.1.9 can't read that.
+    Columns,
     /// A repair has discarded the records.
     Lost,
     /// The data is the frame of a stored batch.
     Batch,
+}
+
+impl BlockKind {
+    /// Whether the data are the compressed frames of single records.
+    pub(in crate::log) const fn is_compressed(self) -> bool {
+        matches!(self, BlockKind::Zstd | BlockKind::Columns)
+    }
 }
 
 /// A block without its data.
@@ -218,6 +229,7 @@ impl BlockHeader {
         let kind = match self.kind {
             BlockKind::Raw => KIND_RAW,
             BlockKind::Zstd => KIND_ZSTD,
+            BlockKind::Columns => KIND_COLUMNS,
             BlockKind::Lost => KIND_LOST,
             BlockKind::Batch => KIND_BATCH,
         };
@@ -239,6 +251,7 @@ impl BlockHeader {
             let kind = match message.number(1)? {
                 KIND_RAW => BlockKind::Raw,
                 KIND_ZSTD => BlockKind::Zstd,
+                KIND_COLUMNS => BlockKind::Columns,
                 KIND_LOST => BlockKind::Lost,
                 KIND_BATCH => BlockKind::Batch,
                 kind => return Err(unexpected(kind)),
@@ -255,7 +268,7 @@ impl BlockHeader {
         })?;
         let has_right_length = match header.kind {
             BlockKind::Raw | BlockKind::Batch => header.decoded_bytes == data.len() as u64,
-            BlockKind::Zstd => header.decoded_bytes <= MAX_DECODED_BYTES,
+            BlockKind::Zstd | BlockKind::Columns => header.decoded_bytes <= MAX_DECODED_BYTES,
             BlockKind::Lost => header.decoded_bytes == 0 && header.n_records == 0,
         };
         let is_possible = has_right_length
@@ -345,7 +358,7 @@ fn decode<'a, T>(
 }
 
 fn unexpected(kind: u64) -> DecodeError {
-    if kind > KIND_COUNTED_COMPRESSED_HEAD { DecodeError::Newer } else { MALFORMED }
+    if kind > KIND_COLUMNS { DecodeError::Newer } else { MALFORMED }
 }
 
 /// Splits the first record's frame off a decoded block.

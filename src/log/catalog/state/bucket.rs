@@ -57,7 +57,10 @@ impl Catalog {
             log.swap_end = Offset(0);
             log
         };
-        let catalog = Catalog::of(self.logs().map(as_copied), []).with_transactions_of(self);
+        let mut catalog = Catalog::of(self.logs().map(as_copied), []).with_transactions_of(self);
+        if self.features.contains(StoredFeature::ColumnBlocks) {
+            catalog.features.insert(StoredFeature::ColumnBlocks);
+        }
         Catalog { baselines: self.baselines_for_copies(), ..catalog }
     }
 

@@ -51,6 +51,14 @@ impl Catalog {
         logs.get(&log.name.topic_name())
     }
 
+    /// Whether the live or the staged topic that a log belongs to has the partition with this number. A copy's catalog
+    /// may not list all partitions yet, so the log's own number counts, too.
+    pub(in crate::log) fn has_partition(&self, log: &LogEntry, number: u32) -> bool {
+        let logs = if self.is_staged(&log.name, log.id) { &self.staged } else { &self.logs };
+        log.name.partition_number() >= number
+            || log.name.partition(number.cast_signed()).is_some_and(|name| logs.contains_key(&name))
+    }
+
     pub(in crate::log) fn check_not_restoring(&self, log: &LogName) -> Result<(), CatalogError> {
         if self.is_restoring(log) {
             return Err(CatalogError::TopicRestoring { name: log.topic().to_owned() });

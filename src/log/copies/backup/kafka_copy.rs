@@ -129,14 +129,21 @@ impl KafkaCopy {
         }
     }
 
-    /// Compresses the records that are added from now on.
-    pub(crate) fn compress(&mut self) -> Result<(), LogError> {
+    pub(crate) const fn is_compressed(&self) -> bool {
+        self.copy.receiver.compresses
+    }
+
+    /// Compresses the records that are added from now on. The packs that begin later have columns.
+    pub(crate) fn compress(&mut self, backup: &BackupDir) -> Result<(), LogError> {
+        if !self.copy.receiver.layout.has_columns {
+            backup.mark_columns()?;
+            self.copy.receiver.layout.has_columns = true;
+        }
         if !self.copy.receiver.compresses {
             self.end_pack()?;
             self.copy.receiver.compresses = true;
             self.writes_packs = true;
         }
-        self.copy.receiver.layout.has_large_blocks = true;
         Ok(())
     }
 
@@ -176,7 +183,7 @@ impl KafkaCopy {
             return Ok(false);
         }
         backup.mark_batches()?;
-        self.compress()?;
+        self.compress(backup)?;
         self.skip_to(offset);
         self.encoder.encode_whole(offset, records, &mut self.frames.bytes);
         self.frames.has_batches = true;

@@ -291,7 +291,7 @@ impl LogCopy {
         let mut progress =
             |_| if is_stopped() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
         let _turn = options.compact.then(|| self.compacting.lock());
-        log.pack_with(&options, &mut progress).map(drop)
+        log.pack_in_layout(&options, &mut progress).map(drop)
     }
 
     /// Syncs all records, saves the bounds, and returns the offsets.

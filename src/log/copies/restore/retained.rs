@@ -167,8 +167,8 @@ fn stored_size(head: ChunkHead, bytes: Vec<u8>) -> Result<u64, LogError> {
     if !head.is_compressed || bytes.is_empty() {
         return Ok(bytes.len() as u64);
     }
-    let layout = PackLayout { has_large_blocks: true, ..PackLayout::default() };
-    let mut pack = PackBuilder::new(head.start, layout, 0);
+    // The server may not use columns, so this is an upper bound.
+    let mut pack = PackBuilder::new(head.start, PackLayout::default(), 0);
     pack.add(&Frames { bytes, next: head.end, compacted_to: ONLY_GAPS, ..Frames::default() })?;
     Ok(pack.finish()?.1.len() as u64)
 }

@@ -1,5 +1,6 @@
 //! A block of a pack, and the records in it. It is decompressed only when they are asked for.
 
+use crate::log::base::format::columns::{self, Columns};
 use crate::log::base::format::compression;
 use crate::log::base::format::frame;
 use crate::log::base::format::pack::{BlockHeader, BlockKind, MALFORMED_PACK, split_frame};
@@ -50,8 +51,20 @@ impl Block {
             BlockKind::Zstd => {
                 compression::decompress(self.data(), self.header.decoded_bytes as usize)
             }
+            BlockKind::Columns => {
+                let columns = Columns::parse(&self.header, self.data())?;
+                columns.frames(&columns.values()?)
+            }
             BlockKind::Lost => Ok(Vec::new()),
         }
+    }
+
+    /// The block's columns, if it has intact ones that say that every reader sees all of its records.
+    pub(in crate::log) fn ordinary_columns(&self) -> Option<Columns<'_>> {
+        if self.header.kind != BlockKind::Columns {
+            return None;
+        }
+        Columns::parse(&self.header, self.data()).ok().filter(|columns| columns.are_ordinary)
     }
 
     pub(super) fn cache_key(&self) -> Key {
@@ -69,7 +82,7 @@ impl Block {
     pub(in crate::log) fn stored_frame(&self) -> Option<StoredFrame<'_>> {
         match self.header.kind {
             BlockKind::Batch => StoredFrame::decode_verified(self.data()),
-            BlockKind::Raw | BlockKind::Zstd | BlockKind::Lost => None,
+            BlockKind::Raw | BlockKind::Zstd | BlockKind::Columns | BlockKind::Lost => None,
         }
     }
 
@@ -82,11 +95,18 @@ impl Block {
             Some(stored) => stored.expand()?.frames,
             None => self.frames()?,
         };
+        // The checksums of frames that come from columns have just been computed and compared.
+        let is_checked = self.header.kind == BlockKind::Columns;
+        let are_ordinary = self.ordinary_columns().is_some();
+
         let mut rest = &frames[..];
         let mut allowed = self.header.offsets.clone();
         for _ in 0..self.header.n_records {
             let (bytes, after) = split_frame(rest)?;
-            let record = frame::decode(bytes)?;
+            let record = frame::decode_with(bytes, is_checked)?;
+            if are_ordinary && !columns::is_ordinary(&record) {
+                return Err(MALFORMED_PACK.into());
+            }
             if !allowed.contains(&record.offset) {
                 return Err(CorruptReason::WrongOffset { found: record.offset }.into());
             }

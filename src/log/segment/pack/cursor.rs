@@ -171,7 +171,7 @@ impl EnteredBlock {
         let EnteredBlock { block, slices, .. } = self;
         let header = &block.header;
         let is_cached = log.is_some()
-            && header.kind == BlockKind::Zstd
+            && header.kind.is_compressed()
             && header.decoded_bytes >= MIN_CACHED_BYTES
             && header.n_records > 1;
         if !is_cached {

@@ -35,7 +35,8 @@ pub(in crate::log) fn rewrite(
         if let Span::Block(block) = span
             && block.header.kind != BlockKind::Lost
         {
-            writer.match_block_size(&block.header);
+            // A repair keeps the kind of blocks, so it never ends a rollback.
+            writer.layout.has_columns |= block.header.kind == BlockKind::Columns;
             let copied = block.for_each(|record, frame| match record.offset >= offsets.start {
                 true => writer.put(record, frame).map_err(FrameError::Io),
                 false => Ok(()),

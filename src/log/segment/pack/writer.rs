@@ -5,6 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::Pack;
+use super::block::Block;
+use crate::log::base::format::columns;
 use crate::log::base::format::compression;
 use crate::log::base::format::pack::{
     BlockHeader, BlockKind, HEAD_BYTES, MAX_DECODED_BYTES, PackHead, Table,
@@ -14,11 +16,14 @@ use crate::log::base::format::stored_batch::StoredFrame;
 use crate::log::base::system::fs::{StorageFile, write_full};
 use crate::log::base::types::Offset;
 
-/// A block ends with the frame that passes this size. Larger blocks slow down random reads.
-const BLOCK_BYTES: usize = 32 << 10;
+/// A raw block ends with the frame that passes this size. Larger blocks slow down random reads.
+const MIN_BLOCK_BYTES: usize = 32 << 10;
 
-/// The size of a large block, which is about that of a Kafka producer's full batch.
-const LARGE_BLOCK_BYTES: usize = 1 << 20;
+/// The size of a compressed block. It compresses about as well as a whole file, or as a Kafka producer's full batch.
+const MAX_BLOCK_BYTES: usize = 1 << 20;
+
+/// The reader of a topic holds a decoded block of each partition. Together they take about this much memory at most.
+const TOPIC_BYTES: usize = 32 << 20;
 
 const WRITE_BYTES: usize = 1 << 20;
 
@@ -27,15 +32,25 @@ const WRITE_BYTES: usize = 1 << 20;
 pub(crate) struct PackLayout {
     /// Whether the head goes without a count. A server would take the records of such a pack for an older version's.
     pub(crate) omits_count: bool,
-    /// Whether compressed blocks are large. In small ones, the records of a producer's batch may take five times its
-    /// size.
-    pub(crate) has_large_blocks: bool,
+    /// Whether blocks are compressed in columns. The catalog has to have the mark for those.
+    pub(crate) has_columns: bool,
+    /// How often the size of compressed blocks is halved, because the log's topic has many partitions.
+    pub(crate) n_halvings: u32,
 }
 
 impl PackLayout {
     /// The layout of a new gap, which has no records to count.
     pub(in crate::log) const GAP: PackLayout =
-        PackLayout { omits_count: true, has_large_blocks: false };
+        PackLayout { omits_count: true, has_columns: false, n_halvings: 0 };
+
+    /// The `n_halvings` for a topic. `has_partition` says whether it has the partition with a number.
+    pub(in crate::log) fn halvings_for(has_partition: impl Fn(u32) -> bool) -> u32 {
+        let is_too_large = |n_halvings: &u32| {
+            let block_bytes = MAX_BLOCK_BYTES >> n_halvings;
+            block_bytes > MIN_BLOCK_BYTES && has_partition((TOPIC_BYTES / block_bytes) as u32)
+        };
+        (0..usize::BITS).take_while(is_too_large).count() as u32
+    }
 }
 
 /// A pack that is being written.
@@ -44,7 +59,7 @@ pub(in crate::log) struct PackWriter {
     file: Arc<dyn StorageFile>,
     /// The head so far. Its `table_position` is where the next block will begin.
     pub(in crate::log) head: PackHead,
-    has_large_blocks: bool,
+    pub(super) layout: PackLayout,
     first_marker_or_batch: Option<Offset>,
     table: Table,
     /// The block that is being collected: its first offset, and its records.
@@ -87,7 +102,7 @@ impl PackWriter {
         PackWriter {
             file,
             head,
-            has_large_blocks: layout.has_large_blocks && head.is_compressed,
+            layout,
             first_marker_or_batch: None,
             table: Table::default(),
             block_start: head.base,
@@ -108,12 +123,6 @@ impl PackWriter {
         self.head.count = self.head.count.map(|count| count.saturating_add(n_bytes));
     }
 
-    /// Writes large blocks from now on if this block of another pack is one.
-    pub(super) fn match_block_size(&mut self, other: &BlockHeader) {
-        self.has_large_blocks |=
-            other.kind == BlockKind::Zstd && other.decoded_bytes >= LARGE_BLOCK_BYTES as u64 / 2;
-    }
-
     /// Adds a record after all others. The offsets in between count as removed.
     pub(in crate::log) fn put(&mut self, record: &RecordRef<'_>, frame: &[u8]) -> io::Result<()> {
         debug_assert!(record.offset >= self.head.end, "the pack's records would be out of order");
@@ -125,7 +134,11 @@ impl PackWriter {
             return Ok(());
         }
         self.add_to_block(record, frame)?;
-        let block_bytes = if self.has_large_blocks { LARGE_BLOCK_BYTES } else { BLOCK_BYTES };
+        let block_bytes = if self.head.is_compressed {
+            MAX_BLOCK_BYTES >> self.layout.n_halvings
+        } else {
+            MIN_BLOCK_BYTES
+        };
         if self.frames.len() >= block_bytes { self.end_block() } else { Ok(()) }
     }
 
@@ -156,15 +169,25 @@ impl PackWriter {
         if self.frames.is_empty() { Ok(()) } else { self.end_block() }
     }
 
-    /// Ends the block. `compressed` has to decompress to its frames.
-    pub(in crate::log) fn end_copied_block(&mut self, compressed: &[u8]) -> io::Result<()> {
+    /// Whether the pack may have a block of this kind.
+    pub(in crate::log) fn accepts(&self, kind: BlockKind) -> bool {
+        kind != BlockKind::Columns || self.layout.has_columns
+    }
+
+    /// Ends the block. `compressed` has to decode to its frames.
+    pub(in crate::log) fn end_copied_block(
+        &mut self,
+        kind: BlockKind,
+        compressed: &[u8],
+    ) -> io::Result<()> {
         debug_assert!(
-            compression::decompress(compressed, self.frames.len())
+            Block::decode(self.header(kind).encode(compressed))
+                .and_then(|block| block.frames())
                 .is_ok_and(|it| it == self.frames),
             "the block would hold other records than its header says"
         );
         self.copied_blocks.push(self.head.table_position);
-        self.put_block(BlockKind::Zstd, Some(compressed))
+        self.put_block(kind, Some(compressed))
     }
 
     /// Whether [`PackWriter::end_copied_block`] has written the block at `position`.
@@ -241,30 +264,45 @@ impl PackWriter {
         if self.block_start == self.head.end {
             return Ok(());
         }
-        let compresses = self.head.is_compressed && self.frames.len() as u64 <= MAX_DECODED_BYTES;
-        let compress =
-            if self.has_large_blocks { compression::compress_large } else { compression::compress };
-        match compresses.then(|| compress(&self.frames)).flatten() {
-            Some(compressed) => self.put_block(BlockKind::Zstd, Some(&compressed)),
+        match self.compress().filter(|(_, compressed)| compressed.len() < self.frames.len()) {
+            Some((kind, compressed)) => self.put_block(kind, Some(&compressed)),
             None => self.put_block(BlockKind::Raw, None),
         }
     }
 
-    fn put_block(&mut self, kind: BlockKind, compressed: Option<&[u8]>) -> io::Result<()> {
+    /// The kind and the data of the current block, if it is to be compressed.
+    fn compress(&self) -> Option<(BlockKind, Vec<u8>)> {
+        if !self.head.is_compressed || self.frames.len() as u64 > MAX_DECODED_BYTES {
+            return None;
+        }
+        if self.layout.has_columns
+            && let Some(data) = columns::encode(&self.frames)
+        {
+            return Some((BlockKind::Columns, data));
+        }
+        Some((BlockKind::Zstd, compression::compress_block(&self.frames)?))
+    }
+
+    /// The header of the current block.
+    fn header(&self, kind: BlockKind) -> BlockHeader {
         let end = if kind == BlockKind::Lost { self.lost_end } else { self.head.end };
-        let header = BlockHeader {
+        BlockHeader {
             kind,
             position: self.head.table_position,
             offsets: self.block_start..end,
             n_records: self.n_block_records,
             decoded_bytes: self.frames.len() as u64,
             timestamp_us: self.head.last_timestamp_us,
-        };
+        }
+    }
+
+    fn put_block(&mut self, kind: BlockKind, compressed: Option<&[u8]>) -> io::Result<()> {
+        let header = self.header(kind);
         let stored = header.encode(compressed.unwrap_or(&self.frames));
         self.table.push(&header);
         self.head.table_position += stored.len() as u64;
         self.unwritten.extend_from_slice(&stored);
-        self.block_start = end;
+        self.block_start = header.offsets.end;
         self.n_block_records = 0;
         self.frames.clear();
         if self.flushes_itself && self.needs_flush() { self.flush() } else { Ok(()) }

@@ -13,6 +13,7 @@ use crate::log::base::format::record::{RecordRef, TYPE_LOST};
 use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::segment::pack::writer::PackWriter;
+use crate::log::single::reading::compressed_blocks::CompressedBlock;
 use crate::log::single::reading::frames::Frames;
 
 /// Does the work of [`NewPack::put_copied`](super::new_pack::NewPack::put_copied) for any writer. Returns whether the
@@ -28,7 +29,7 @@ pub(in crate::log) fn copy_frames(
     let mut n_copied = 0;
     for block in &frames.blocks {
         copy.encode_again(&frames.bytes[n_copied..block.frames.start])?;
-        copy.put_block(&frames.bytes[block.frames.clone()], &block.data)?;
+        copy.put_block(block)?;
         n_copied = block.frames.end;
     }
     copy.encode_again(&frames.bytes[n_copied..])?;
@@ -103,10 +104,14 @@ impl FrameCopy<'_> {
         written.map_err(|error| write_failed(self.path, error))
     }
 
-    /// Adds the frames of one block. This process has verified them, after it had decompressed them from `compressed`.
-    fn put_block(&mut self, mut rest: &[u8], compressed: &[u8]) -> Result<(), LogError> {
+    /// Adds the frames of one block. This process has verified them, after it had decoded them from that block.
+    fn put_block(&mut self, block: &CompressedBlock) -> Result<(), LogError> {
+        let frames = self.frames;
+        let mut rest = &frames.bytes[block.frames.clone()];
         let first = self.decode_first(rest, true)?;
-        if first.unsynced > self.writer.max_unsynced(first.offset) {
+        if first.unsynced > self.writer.max_unsynced(first.offset)
+            || !self.writer.accepts(block.kind)
+        {
             return self.encode_again(rest);
         }
         let path = self.path;
@@ -118,7 +123,7 @@ impl FrameCopy<'_> {
             self.writer.add_to_block(&record, frame).map_err(failed)?;
             rest = after;
         }
-        self.writer.end_copied_block(compressed).map_err(failed)
+        self.writer.end_copied_block(block.kind, &block.data).map_err(failed)
     }
 
     /// Decodes the frame with which `bytes` begin, and checks that its record may be the next one in the pack.

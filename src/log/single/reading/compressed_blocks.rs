@@ -10,7 +10,8 @@ use crate::log::segment::pack::block::Block;
 pub(crate) struct CompressedBlock {
     /// Where its frames are among all that were read.
     pub(in crate::log) frames: Range<usize>,
-    /// Those frames, compressed with zstd.
+    pub(in crate::log) kind: BlockKind,
+    /// Those frames, as a block of that kind stores them.
     pub(in crate::log) data: Vec<u8>,
 }
 
@@ -35,9 +36,13 @@ impl BlockCollector {
             self.n_bytes = 0;
         }
         self.n_bytes += frame.len() as u64;
-        if header.kind == BlockKind::Zstd && self.n_bytes == header.decoded_bytes {
+        if header.kind.is_compressed() && self.n_bytes == header.decoded_bytes {
             let data = block.data().to_vec();
-            self.blocks.push(CompressedBlock { frames: self.start..frame.end, data });
+            self.blocks.push(CompressedBlock {
+                frames: self.start..frame.end,
+                kind: header.kind,
+                data,
+            });
         }
     }
 }

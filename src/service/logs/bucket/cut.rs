@@ -17,7 +17,9 @@ use super::pressure::{self, EarlyPacks};
 use crate::error::StableCode;
 use crate::log::copies::backup::cut::Decided;
 use crate::log::copies::bucket::{BucketCopy, Key, Manifest, ManifestLog};
-use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset, Outcomes, SegmentInfo};
+use crate::log::{
+    Catalog, LogEntry, LogError, LogId, LogName, Offset, Outcomes, PackLayout, SegmentInfo,
+};
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
@@ -68,6 +70,8 @@ pub(super) struct CutLog {
     pub(super) segments: Arc<[SegmentInfo]>,
     pub(super) lost_packs: BTreeSet<Key>,
     pub(super) packs_early: bool,
+    /// The layout of new packs. It follows the cut's catalog, which thus tells a restore what the packs may have.
+    pub(super) layout: PackLayout,
     /// Whether a pass may have compacted the log since the writer last looked.
     pub(super) may_be_rewritten: bool,
 }
@@ -125,6 +129,7 @@ impl Cut {
                 }
             };
             log.decided = Decided::new(entry, stable.of(entry));
+            log.layout = catalog.pack_layout(entry);
             log.packs_early = early.contains(&entry.id);
             log.may_be_rewritten = entry.may_be_compacted()
                 && segment_hashes.get(&entry.id) != Some(&log.segment_hash());
@@ -212,6 +217,7 @@ impl CutLog {
             segments: log.segments().into(),
             lost_packs: BTreeSet::new(),
             packs_early: false,
+            layout: PackLayout::default(),
             may_be_rewritten: false,
         })
     }

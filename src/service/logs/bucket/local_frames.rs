@@ -8,7 +8,8 @@ use std::ops::Range;
 use super::evicted::lost_start_error;
 use crate::log::copies::bucket::{BucketCopy, PackBuilder, PackInfo, PackReader};
 use crate::log::{
-    CommittedLog, Frames, GapList, LogEntry, LogError, LogName, ONLY_GAPS, Offset, SegmentInfo,
+    CommittedLog, Frames, GapList, LogEntry, LogError, LogName, ONLY_GAPS, Offset, PackLayout,
+    SegmentInfo,
 };
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::text::time::now_us;
@@ -135,10 +136,11 @@ pub(super) fn survey(
 pub(super) fn build(
     table: &dyn LogTable,
     entry: &LogEntry,
+    layout: PackLayout,
     plan: &Plan,
 ) -> Result<Option<Built>, LogError> {
     let log = table.log(entry)?;
-    let mut pack = PackBuilder::new(plan.base, table.catalog()?.pack_layout(entry), now_us());
+    let mut pack = PackBuilder::new(plan.base, layout, now_us());
     for older in &plan.absorbed {
         older.for_each(pack.end()..plan.offsets.start, |frames| pack.add(&frames))?;
     }

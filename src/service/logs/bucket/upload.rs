@@ -258,7 +258,8 @@ impl<'a> Upload<'a> {
 
     async fn build(&self, log: &CutLog, plan: Plan) -> Result<Option<Built>, ServiceError> {
         let entry = log.entry.clone();
-        self.logs.with_table(move |table| local_frames::build(table, &entry, &plan)).await
+        let layout = log.layout;
+        self.logs.with_table(move |table| local_frames::build(table, &entry, layout, &plan)).await
     }
 
     async fn put_pack(

@@ -2,12 +2,13 @@
 
 use super::encode::BatchFields;
 use super::layout::{
-    PREFIX_BYTES, TAG_CRC, TAG_HEADER, TAG_KEY, TAG_MORE, TAG_OFFSET, TAG_PRODUCER, TAG_RAFT_INDEX,
-    TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP, TAG_TRANSACTION, TAG_TYPE, TAG_UNSYNCED, TAG_VALUE,
+    CHECKSUM_BYTES, PREFIX_BYTES, TAG_CRC, TAG_HEADER, TAG_KEY, TAG_MORE, TAG_OFFSET, TAG_PRODUCER,
+    TAG_RAFT_INDEX, TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP, TAG_TRANSACTION, TAG_TYPE, TAG_UNSYNCED,
+    TAG_VALUE,
 };
 use crate::log::base::format::checksum;
 use crate::log::base::format::headers::{self, Headers};
-use crate::log::base::format::protobuf::{Fields, UNKNOWN_FIELD};
+use crate::log::base::format::protobuf::{Fields, UNKNOWN_FIELD, bytes_field_len};
 use crate::log::base::format::record::{RecordRef, TYPE_LOST};
 use crate::log::base::types::{CorruptReason, Offset, Position};
 
@@ -95,6 +96,14 @@ pub(in crate::log) fn decode_with(
 
     record.frame_bytes = frame.len() as u64;
     Ok(record)
+}
+
+/// The *rest* of a frame that has a checksum: its fields from the key up to that checksum. `record` is its content.
+#[inline(always)]
+pub(in crate::log) fn rest_of<'a>(frame: &'a [u8], record: &RecordRef<'_>) -> &'a [u8] {
+    let key_bytes = record.key.map_or(0, |key| bytes_field_len(key.len()));
+    let end = frame.len() - 1 - CHECKSUM_BYTES;
+    &frame[end - key_bytes - record.headers.as_encoded().len()..end]
 }
 
 /// Why a frame isn't a record, if `reason` stopped the parser.

@@ -81,6 +81,25 @@ pub(in crate::log) fn encode_again(out: &mut [u8], record: &RecordRef<'_>, stamp
     put_end(out, end + headers.len(), stamp)
 }
 
+/// Like [`encode_into`], with the [rest](super::rest_of) of another frame. That has the key, the headers and the fields
+/// of the batch, so `stamp` must have only numbers.
+#[inline(always)]
+pub(in crate::log) fn encode_with_rest(
+    out: &mut [u8],
+    value: &[u8],
+    record_type: u32,
+    stamp: &Stamp,
+    rest: &[u8],
+) -> usize {
+    let end = put_start(out, value, record_type, stamp);
+    match *rest {
+        // Most records of a batch have only one flag, which needs no call to copy it.
+        [tag, flag] => put_array(&mut out[end..], [tag, flag]),
+        _ => out[end..][..rest.len()].copy_from_slice(rest),
+    }
+    put_end(out, end + rest.len(), stamp)
+}
+
 /// Writes the value and the numbers after it. Returns where they end.
 #[inline(always)]
 fn put_start(out: &mut [u8], value: &[u8], record_type: u32, stamp: &Stamp) -> usize {

@@ -81,6 +81,11 @@ fn a_small_uncompressed_batch_and_its_mark_are_written_and_read_as_ever() {
     compare_uncompressed_batch("small-batch", 5);
 }
 
+#[test]
+fn the_mark_of_columns_is_written_and_read_as_ever() {
+    compare_mark("columns-mark", StoredFeature::ColumnBlocks);
+}
+
 fn compare_uncompressed_batch(name: &str, n_records: u8) {
     let record = |number: u8| Produced {
         key: Some(vec![number]),
