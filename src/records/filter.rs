@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
+use memchr::memmem;
 use regex::bytes::{Regex, RegexBuilder};
 
-use super::json_escapes;
 use super::json_key::JsonKey;
 use super::time_span::TimeSpan;
-use crate::log::{Header, RecordRef};
+use super::{json_escapes, literals};
+use crate::log::{Header, Part, RecordRef, Reserved, Selector};
 
 /// The longest pattern, and the most memory for its compiled form. The time of a match is linear in both that and the
 /// record. Each `\w` takes about 50 KiB, since it covers all of Unicode, so `\w{128}` for a SHA-512 needs most of it.
@@ -16,6 +17,9 @@ const MAX_COMPILED_BYTES: usize = 10 << 20;
 
 /// The first limit on the compiled form that is tried.
 const MIN_COMPILED_BYTES: usize = 16 << 10;
+
+/// See [`RecordFilter::is_quick`].
+const MAX_QUICK_BYTES: usize = 512 << 10;
 
 /// The default of the crate `regex` for the cache of its fast engine, which is too small for `\w{64}`.
 const MIN_CACHE_BYTES: usize = 2 << 20;
@@ -52,8 +56,8 @@ pub(crate) struct Pattern {
     pub(crate) regex: Regex,
     /// An upper bound on the size of its two automata.
     pub(crate) compiled_bytes: usize,
-    /// Whether it is literal text, which matches whatever bytes surround it.
-    is_literal: bool,
+    /// Finds the literals of which each matching value has one, if there are such.
+    literals: Option<Regex>,
     /// Whether it has a character that some JSON writers escape. Other patterns see only the stored bytes.
     sees_escapes: bool,
 }
@@ -61,11 +65,18 @@ pub(crate) struct Pattern {
 impl Pattern {
     #[inline]
     fn is_match(&self, value: &[u8]) -> bool {
-        self.regex.is_match(value) || (self.sees_escapes && self.is_match_without_escapes(value))
+        self.is_match_as_stored(value)
+            || (self.sees_escapes && self.is_match_without_escapes(value))
+    }
+
+    /// `Regex::is_match` would fall back to the crate's slowest engine if the pattern's literal is common.
+    #[inline]
+    fn is_match_as_stored(&self, value: &[u8]) -> bool {
+        self.regex.shortest_match(value).is_some()
     }
 
     fn is_match_without_escapes(&self, value: &[u8]) -> bool {
-        json_escapes::resolve(value).is_some_and(|resolved| self.regex.is_match(&resolved))
+        json_escapes::resolve(value).is_some_and(|resolved| self.is_match_as_stored(&resolved))
     }
 
     /// The bytes of the value that the first match covers.
@@ -75,11 +86,6 @@ impl Pattern {
             let stored = |position| json_escapes::stored_position(value, position);
             Some(stored(found.start)..stored(found.end))
         })
-    }
-
-    /// For a [`RecordFilter::prefilter`]: false only if no value within these bytes has a match.
-    pub(crate) fn may_match_within(&self, bytes: &[u8]) -> bool {
-        self.regex.is_match(bytes) || (self.sees_escapes && json_escapes::may_be_in(bytes))
     }
 }
 
@@ -181,10 +187,20 @@ impl RecordFilter {
         self.grep.is_some() || self.inverted_grep.is_some()
     }
 
-    /// A pattern that matches a value whatever bytes surround it. One search of many frames can then rule out all of
-    /// their records. `None` if the filter has no such pattern.
-    pub(crate) fn prefilter(&self) -> Option<&Pattern> {
-        self.grep.as_ref().filter(|pattern| pattern.is_literal)
+    /// Bytes that each matching record has in its key or in a header, just as they are stored.
+    fn required_bytes(&self) -> Option<&[u8]> {
+        let is_exact = self.json_key.is_none() && self.key_grep.is_none();
+        let key = self.key.as_deref().filter(|_| is_exact);
+        // A stored batch has no reserved headers, since they are derived from its records.
+        let headers = self.headers.iter().filter(|header| !Reserved::is_reserved(&header.name));
+        let all = key.into_iter().chain(headers.map(|header| &header.value[..]));
+        all.max_by_key(|bytes| bytes.len()).filter(|it| !it.is_empty() && !self.matches_longs)
+    }
+
+    /// Whether the patterns are so small that even the slowest match of a run takes little time.
+    pub(crate) fn is_quick(&self) -> bool {
+        let patterns = [&self.grep, &self.inverted_grep, &self.key_grep];
+        patterns.into_iter().flatten().all(|pattern| pattern.compiled_bytes <= MAX_QUICK_BYTES)
     }
 
     pub(crate) fn matches_headers(&self, record: &RecordRef<'_>) -> bool {
@@ -204,6 +220,27 @@ impl RecordFilter {
     /// Limits the conditions on headers, since each costs a pass over the headers of every record.
     pub(crate) fn check_size(&self) -> Result<(), &'static str> {
         if self.headers.len() > 16 { Err("a filter may have at most 16 headers") } else { Ok(()) }
+    }
+}
+
+impl Selector for RecordFilter {
+    #[inline]
+    fn matches(&self, record: &RecordRef<'_>) -> bool {
+        RecordFilter::matches(self, record)
+    }
+
+    fn literal_part(&self) -> Option<Part> {
+        match &self.grep {
+            Some(Pattern { literals: Some(_), .. }) => Some(Part::Value),
+            _ => self.required_bytes().map(|_| Part::KeyOrHeader),
+        }
+    }
+
+    fn find_literal(&self, bytes: &[u8]) -> Option<usize> {
+        match &self.grep {
+            Some(Pattern { literals: Some(literals), .. }) => Some(literals.find(bytes)?.start()),
+            _ => memmem::find(bytes, self.required_bytes().unwrap_or_default()),
+        }
     }
 }
 
@@ -229,7 +266,6 @@ pub(crate) fn parse_pattern(pattern: &str) -> Result<Pattern, String> {
 
 /// The crate `regex` doesn't tell the size of a pattern, so this finds the lowest limit under which it compiles.
 fn compile(pattern: &str) -> Result<Pattern, regex::Error> {
-    let is_literal = is_literal(pattern);
     // Without a backslash, a plus is an operator.
     let sees_escapes = pattern.contains(r"\+")
         || pattern.contains(|c: char| c != '+' && json_escapes::is_sometimes_escaped(c));
@@ -244,28 +280,12 @@ fn compile(pattern: &str) -> Result<Pattern, regex::Error> {
                 return Ok(Pattern {
                     regex: compiled?,
                     compiled_bytes: 2 * limit,
-                    is_literal,
+                    literals: literals::finder(pattern, sees_escapes),
                     sees_escapes,
                 });
             }
         }
     }
-}
-
-/// Whether a pattern has no operator and no assertion. It may ignore case.
-fn is_literal(pattern: &str) -> bool {
-    let is_operator = |c| r"\.+*?()|[]{}^$".contains(c);
-    let mut chars = pattern.strip_prefix("(?i)").unwrap_or(pattern).chars();
-    while let Some(c) = chars.next() {
-        let stands_for_itself = match c {
-            '\\' => chars.next().is_some_and(|next| is_operator(next) || "-#&~".contains(next)),
-            _ => !is_operator(c),
-        };
-        if !stands_for_itself {
-            return false;
-        }
-    }
-    true
 }
 
 /// Parses `NAME=VALUE`. The value is everything after the first `=`.
@@ -285,25 +305,40 @@ mod tests {
     use crate::records::testing::record;
 
     #[test]
-    fn literal_text_has_a_prefilter() {
-        for pattern in ["refund", "(?i)time out", r"10\.0\.3\.17", r"555\-0199", "größe"] {
+    fn a_literal_is_found_in_any_part_of_a_pattern() {
+        let cases = [
+            ("refund", "refund"),
+            ("(?i)time out", "TIME out"),
+            (r"^10\.0\.3\.17$", "10.0.3.17"),
+            (r"\w+Exception", "Exception"),
+            (r"(\w+Error|fatal \d+)", "fatal 1"),
+            (r"\d\d:\d\d:60", ":60"),
+            ("größe", r"\u00f6"),
+        ];
+        for (pattern, text) in cases {
             let filter = RecordFilter::default().grep(pattern).expect(pattern);
-            assert!(filter.prefilter().is_some(), "{pattern}");
+            assert_eq!(filter.literal_part(), Some(Part::Value), "{pattern}");
+            assert!(filter.find_literal(text.as_bytes()).is_some(), "{pattern}");
+            assert_eq!(filter.find_literal(b"nothing of that"), None, "{pattern}");
+        }
+        for pattern in ["", "(ab)*", r"ab|\w", r"\d{3}-\d{4}:"] {
+            let filter = RecordFilter::default().grep(pattern).expect(pattern);
+            assert_eq!(filter.literal_part(), None, "{pattern}");
         }
     }
 
     proptest! {
         #[test]
-        fn a_prefilter_never_rules_out_a_match(
-            pattern in r"(\(\?i\))?([aAä^$.*|]|\\[bBAz<>.$]){0,3}",
-            value in r"([aAäÄ.$ ]|\\u00e4){0,3}",
+        fn a_literal_never_rules_out_a_match(
+            pattern in r"(\(\?i\))?([aaAbä^$.*?+|]|\\[bBAz<>.$]|\(ab?\|b\)|\{2\}){0,5}",
+            value in r"([aaAbäÄ.$ ]|\\u00e4){0,8}",
             before in proptest::sample::select(&b"a \xC3"[..]),
             after in proptest::sample::select(&b"a \xA4"[..]),
         ) {
             let Ok(filter) = RecordFilter::default().grep(&pattern) else { return Ok(()) };
             let frames = [&[before], value.as_bytes(), &[after]].concat();
             if filter.matches(&record(value.as_bytes(), None)) {
-                prop_assert!(filter.prefilter().is_none_or(|it| it.may_match_within(&frames)));
+                prop_assert!(filter.find_literal(&frames).is_some_and(|at| at <= value.len()));
             }
         }
     }

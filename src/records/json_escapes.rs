@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use memchr::{memchr, memmem};
+use memchr::memchr;
 
 /// The length of `\u00fc`.
 const ESCAPE_BYTES: usize = 6;
@@ -14,10 +14,8 @@ pub(super) const fn is_sometimes_escaped(character: char) -> bool {
     !character.is_ascii() || matches!(character, '&' | '\'' | '+' | '/' | '<' | '=' | '>' | '`')
 }
 
-/// If this is false, no part of the bytes has such an escape.
-pub(super) fn may_be_in(bytes: &[u8]) -> bool {
-    memmem::find(bytes, br"\u").is_some() || memmem::find(bytes, br"\/").is_some()
-}
+/// Each such escape begins with one of these.
+pub(super) const BEGINNINGS: [&[u8]; 2] = [br"\u", br"\/"];
 
 /// The text with the characters in place of such escapes; `None` if it has none.
 pub(super) fn resolve(text: &[u8]) -> Option<Vec<u8>> {

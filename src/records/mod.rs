@@ -7,6 +7,8 @@ pub(crate) mod filter;
 mod json_escapes;
 #[cfg(feature = "directory")]
 pub(crate) mod json_key;
+#[cfg(feature = "directory")]
+mod literals;
 mod new_record;
 #[cfg(feature = "directory")]
 pub(crate) mod partitioner;

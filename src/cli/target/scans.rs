@@ -8,7 +8,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::BlockingClient;
 #[cfg(feature = "program")]
 use crate::client::{Client, ClientError, RecordsOptions};
-use crate::log::{LogEntry, LogError, LogReader, Offset, ReadStop, RecordRef, Scan};
+use crate::log::{LogEntry, LogError, LogReader, Offset, ReadStop, RecordRef, Scan, VisitEnd};
 use crate::records::filter::RecordFilter;
 
 /// The records to read.
@@ -109,38 +109,27 @@ fn scan_files(
     scanned: &mut Scanned,
 ) -> Result<Offset, LogError> {
     let end = request.offsets.end;
-    while scan.position() < end {
-        match scan.next_record() {
-            None => break,
-            Some(Ok(record)) if record.offset >= end => break,
-            Some(Ok(record)) if request.filter.is_some_and(|filter| !filter.matches(&record)) => {}
-            Some(Ok(record)) if take(&record) => scanned.next = record.offset.next(),
-            Some(Ok(record)) => return Ok(record.offset),
-            Some(Err(LogError::Corrupt(corruption))) if request.skips_corrupt => {
+    loop {
+        let mut offer = |record: &RecordRef<'_>| {
+            let is_taken = take(record);
+            if is_taken {
+                scanned.next = record.offset.next();
+            }
+            is_taken
+        };
+        match scan.visit(end, request.filter, &mut offer) {
+            Ok(VisitEnd::Stopped) => return Ok(scan.position()),
+            Ok(VisitEnd::Reached | VisitEnd::Paused) => return Ok(end),
+            Err(LogError::Corrupt(corruption)) if request.skips_corrupt => {
                 let offsets = scan.skip_corrupt()?;
                 if offsets.is_empty() {
                     return Err(LogError::Corrupt(corruption));
                 }
                 scanned.gaps.push(Gap { offsets, damage: Some(corruption.to_string()) });
             }
-            Some(Err(error)) => return Err(error),
-        }
-
-        let mut is_full = false;
-        scan.take_run(end, |record| {
-            if request.filter.is_none_or(|filter| filter.matches(record)) {
-                is_full = !take(record);
-                if !is_full {
-                    scanned.next = record.offset.next();
-                }
-            }
-            !is_full
-        });
-        if is_full {
-            return Ok(scan.position());
+            Err(error) => return Err(error),
         }
     }
-    Ok(end)
 }
 
 /// Like [`scan_files`].

@@ -8,7 +8,6 @@ use super::segment_check::{SegmentCheck, check_segment};
 use crate::locks::Mutex;
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::types::LogError;
-use crate::log::frames::processor_slot::ProcessorSlot;
 use crate::log::segment::pack::Pack;
 use crate::log::single::bounds::Bounds;
 use crate::log::single::opening::examine::{self, OtherWriter};
@@ -135,9 +134,6 @@ fn check_each(
     let unchecked = Mutex::new(VecDeque::from(segments));
     let checks = Mutex::new(Vec::new());
 
-    // All slots are taken before any thread starts. Otherwise the first thread could start read-ahead on the CPU that
-    // the second one needs.
-    let _slots: Vec<ProcessorSlot> = (0..n_threads).map_while(|_| ProcessorSlot::take()).collect();
     let work = || {
         while let Some(files) = pop(&unchecked) {
             if live_writer && is_covered(&checks.lock(), files) {

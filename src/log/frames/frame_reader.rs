@@ -5,7 +5,6 @@
 
 use std::borrow::Cow;
 use std::mem;
-use std::ops::Range;
 use std::sync::Arc;
 
 use super::frame_error::FrameError;
@@ -25,7 +24,7 @@ const MAX_UNPROVEN_BYTES: u64 = 1 << 20;
 /// Reads the frames of one store.
 #[derive(Debug)]
 pub(in crate::log) struct FrameReader {
-    window: Window,
+    pub(super) window: Window,
     /// Bytes that were checksummed since the last [`FrameReader::take_n_hashed`].
     n_hashed: u64,
 }
@@ -193,7 +192,6 @@ impl FrameReader {
     /// Reads the frame at `position` into the buffer, with the byte after it if that lies before
     /// `end`. Returns the length of the frame.
     fn load_frame(&mut self, position: u64, end: u64) -> Result<u64, FrameError> {
-        self.window.takes_frames = true;
         let n_bytes = self.frame_len(position, end)?;
         let n_viewed = (n_bytes + 1).min(end - position) as usize;
         self.view(position, n_viewed, end)?;
@@ -246,12 +244,6 @@ impl FrameReader {
         }
     }
 
-    /// See [`Window::held_and_checked`].
-    #[inline]
-    pub(in crate::log) fn held_and_checked(&mut self, position: u64) -> (&[u8], &mut Range<u64>) {
-        self.window.held_and_checked(position)
-    }
-
     /// See [`Window::load`].
     pub(in crate::log) fn load(&mut self, bytes: Vec<u8>) {
         self.window.load(bytes);
@@ -279,17 +271,6 @@ impl FrameReader {
             return Err(CorruptReason::Truncated { needed, available: n_read as u64 }.into());
         }
         Ok(Cow::Owned(bytes))
-    }
-
-    /// Like [`FrameReader::view`], for a section of an uncompressed batch.
-    pub(in crate::log) fn view_section(
-        &mut self,
-        position: u64,
-        n_bytes: usize,
-        end: u64,
-    ) -> Result<&[u8], FrameError> {
-        self.window.takes_frames = false;
-        self.window.view(position, n_bytes, end)
     }
 
     /// The bytes `position..position + n_bytes`, which have to lie before `end`.

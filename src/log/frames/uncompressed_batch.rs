@@ -5,6 +5,7 @@
 
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
+use super::selection::{Selector, Sieve};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::format::stored_batch::outline::{MAX_HEAD_BYTES, Outline};
 use crate::log::base::format::stored_batch::record_check::RecordCheck;
@@ -102,7 +103,7 @@ impl UncompressedBatch {
     }
 
     /// The bytes from `place` on that are in the buffer.
-    pub(in crate::log) fn held_from<'a>(&self, reader: &'a FrameReader, place: Place) -> &'a [u8] {
+    fn held_from<'a>(&self, reader: &'a FrameReader, place: Place) -> &'a [u8] {
         reader.held(self.position_of(place))
     }
 
@@ -128,7 +129,7 @@ impl UncompressedBatch {
         self.forget_buffer();
         let section = self.outline.section_holding(number).ok_or(MISMATCH)?;
         let position = self.position_of(section.start);
-        section.verify(reader.view_section(position, section.n_bytes(), self.end)?)?;
+        section.verify(reader.view(position, section.n_bytes(), self.end)?)?;
         self.next = section.start;
         self.verified = section.end;
         Ok(())
@@ -187,24 +188,29 @@ impl UncompressedBatch {
         (is_next && self.expanded.is_some()).then_some(self.next)
     }
 
-    /// Offers `take` the next records before `until`, as far as their sections are in the buffer and intact. Moves past
-    /// those for which it returns `true`, and returns the place after them.
+    /// Offers `take` the selected ones of the next records before `until`, as far as their sections are in the buffer
+    /// and intact. Stops before the first one for which it returns `false`, and returns the place where it has stopped.
     #[inline(always)]
     pub(in crate::log) fn take_run(
         &mut self,
         reader: &FrameReader,
         until: Offset,
+        selector: Option<&dyn Selector>,
         mut take: impl FnMut(RecordRef<'_>) -> bool,
     ) -> Place {
         let n_wanted = until.since(self.batch().offset);
+        let first = self.next.position;
+        let held = self.held_from(reader, self.next);
+        let mut sieve = Sieve::new(selector);
         loop {
             let bytes = self.verified_bytes(reader);
             let mut records = UncompressedRecords::new(&self.outline.batch, bytes, self.next);
             let mut next = self.next;
             let n_available = n_wanted.min(self.verified.n_records);
             while next.n_records < n_available {
-                let Ok(record) = records.next_in_place() else { break };
-                if !take(record) {
+                let Ok((record, end)) = records.next_in_place() else { break };
+                let place = next.position - first..end - first;
+                if sieve.selects(&record, held, place) && !take(record) {
                     break;
                 }
                 next = records.place();

@@ -3,23 +3,16 @@
 //! Invariant: nothing is read past the end that the caller passes. So the buffer never holds the zeros that are
 //! preallocated after the content of a growing store, and doesn't become stale when records take their place.
 
-use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::frame_error::FrameError;
-use super::read_ahead::{HEADROOM_BYTES, ReadAhead};
+use crate::log::base::format::frame;
 use crate::log::base::system::fs::{StorageFile, read_full};
 use crate::log::base::types::CorruptReason;
 
 /// Bytes that a scan reads with one call.
 pub(in crate::log) const SCAN_BLOCK_BYTES: usize = 64 << 10;
-
-/// After 64 consecutive blocks (4 MiB) the whole store is probably being read. If another 4 MiB are
-/// left, read-ahead is worth a thread. A server reads up to 3 MiB for one response, for which
-/// read-ahead would be wasted.
-const BLOCKS_BEFORE_AHEAD: u32 = 64;
-const MIN_AHEAD_BYTES: u64 = 4 << 20;
 
 /// A buffered part of a file.
 #[derive(Debug)]
@@ -31,30 +24,40 @@ pub(in crate::log) struct Window {
     /// The part of the buffer that holds the window.
     held: Range<usize>,
     pub(in crate::log) block_bytes: usize,
-    /// Whether the reader takes whole frames, which read-ahead can verify for it. Within an uncompressed batch, the
-    /// search for them would be in vain, and take longer than reading the block.
-    pub(in crate::log) takes_frames: bool,
-    /// Consecutive blocks that were read.
-    n_in_a_row: u32,
-    ahead: Option<ReadAhead>,
-    /// The part of the file, from the next frame on, whose checksums read-ahead has verified.
-    checked: Range<u64>,
+    run: Run,
+}
+
+/// The consecutive frames in the window whose checksums were last computed together. Positions are those in the file.
+#[derive(Debug, Default)]
+struct Run {
+    start: u64,
+    /// Where each frame ends, counted from `start`.
+    ends: Vec<u32>,
+    /// The end of the last frame; 0 if there is no run.
+    end: u64,
+    /// Whether all checksums hold. Otherwise the frames are verified one by one, which finds the damaged one.
+    is_intact: bool,
+    /// The position after the frame that was taken last, and the end of the intact frames that follow it.
+    next: Option<u64>,
+    checked_to: u64,
+}
+
+impl Run {
+    const fn forget(&mut self) {
+        self.end = 0;
+        self.checked_to = 0;
+    }
+
+    fn has_frame_at(&self, position: u64) -> bool {
+        let from = u32::try_from(position.wrapping_sub(self.start));
+        position < self.end && from.is_ok_and(|it| it == 0 || self.ends.binary_search(&it).is_ok())
+    }
 }
 
 impl Window {
     /// A window that reads at least `block_bytes` with each call, unless the content ends before.
     pub(in crate::log) fn new(file: Arc<dyn StorageFile>, block_bytes: usize) -> Self {
-        Window {
-            file,
-            buffer: Vec::new(),
-            start: 0,
-            held: 0..0,
-            block_bytes,
-            takes_frames: true,
-            n_in_a_row: 0,
-            ahead: None,
-            checked: 0..0,
-        }
+        Window { file, buffer: Vec::new(), start: 0, held: 0..0, block_bytes, run: Run::default() }
     }
 
     pub(in crate::log) fn file(&self) -> &dyn StorageFile {
@@ -66,6 +69,8 @@ impl Window {
         self.start = 0;
         self.held = 0..bytes.len();
         self.buffer = bytes;
+        self.run.forget();
+        self.run.next = None;
     }
 
     /// Bytes of memory that the buffer has already.
@@ -96,46 +101,56 @@ impl Window {
         Ok(&self.held(position)[..n_bytes])
     }
 
-    /// Whether read-ahead has verified the checksum of the frame at `position`. True only for frames that are taken in
-    /// order: then `n_bytes`, which the caller has read from the same bytes, is the length that was verified.
+    /// Whether the checksum of the frame at `position` is known to hold. The caller has read `n_bytes` from the frame's
+    /// length prefix in the window. Once two frames are taken in a row, all that follow in the window are verified.
     #[inline]
     pub(in crate::log) fn take_checked(&mut self, position: u64, n_bytes: u64) -> bool {
         let end = position + n_bytes;
-        let is_checked = position == self.checked.start && end <= self.checked.end;
-        if is_checked {
-            self.checked.start = end;
-        }
-        is_checked
+        let follows = self.run.next.replace(end) == Some(position);
+        (follows && end <= self.run.checked_to) || end <= self.find_checked(position, follows)
     }
 
-    /// Like [`Window::held`], and also returns the part of the file whose checksums read-ahead has verified. The caller
-    /// has to follow the rule of [`Window::take_checked`].
-    #[inline]
-    pub(in crate::log) fn held_and_checked(&mut self, position: u64) -> (&[u8], &mut Range<u64>) {
-        let held = &self.buffer[self.held.clone()];
-        let from = usize::try_from(position.wrapping_sub(self.start)).unwrap_or(usize::MAX);
-        (held.get(from..).unwrap_or_default(), &mut self.checked)
+    #[inline(never)]
+    fn find_checked(&mut self, position: u64, follows: bool) -> u64 {
+        let is_worth_it = follows || position < self.run.end;
+        let n_intact = if is_worth_it { self.intact_from(position).len() } else { 0 };
+        self.run.checked_to = position + n_intact as u64;
+        self.run.checked_to
+    }
+
+    /// The consecutive frames from `position` on that are in memory, if all their checksums hold.
+    pub(in crate::log) fn intact_from(&mut self, position: u64) -> &[u8] {
+        if position >= self.run.end {
+            let start = self.held.end - self.held(position).len();
+            let run = &mut self.run;
+            run.is_intact =
+                frame::verify_run(&mut self.buffer[start..self.held.end], &mut run.ends);
+            run.start = position;
+            run.end = run.ends.last().map_or(0, |end| position + u64::from(*end));
+        }
+        if !self.run.is_intact || !self.run.has_frame_at(position) {
+            return &[];
+        }
+        &self.held(position)[..(self.run.end - position) as usize]
+    }
+
+    /// Whether the `n_bytes` from `position` on are in memory, and are exactly `n_frames` intact frames.
+    pub(in crate::log) fn is_run(&mut self, position: u64, n_bytes: u64, n_frames: u64) -> bool {
+        self.run.forget();
+        !self.intact_from(position).is_empty()
+            && self
+                .run
+                .ends
+                .binary_search(&(n_bytes as u32))
+                .is_ok_and(|at| at as u64 + 1 == n_frames)
     }
 
     /// Moves the window to `position`, and reads until it holds `n_bytes`.
     fn fill(&mut self, position: u64, n_bytes: usize, end: u64) -> Result<(), FrameError> {
-        let filled_to = self.start + self.held.len() as u64;
-        let n_kept = self.held(position).len();
-        let is_next = position + n_kept as u64 == filled_to;
-        self.held.start = self.held.end - n_kept;
+        self.held.start = self.held.end - self.held(position).len();
         self.start = position;
-        // Frames that are longer than a block take little time apart from reading, which a second
-        // thread wouldn't speed up.
-        let is_usual = is_next && n_bytes <= self.block_bytes;
-        self.n_in_a_row = if is_usual { self.n_in_a_row + 1 } else { 0 };
-        if self.ahead.is_some() {
-            self.take_from_ahead()?;
-        }
-        if self.held.len() < n_bytes {
-            self.ahead = None;
-            self.read(n_bytes, end)?;
-            self.maybe_start_ahead(end);
-        }
+        self.run.forget();
+        self.read(n_bytes, end)?;
         if self.held.len() < n_bytes {
             // The file ends before `end`, so somebody has truncated it.
             let needed = n_bytes as u64;
@@ -145,31 +160,9 @@ impl Window {
         Ok(())
     }
 
-    /// Appends the next block of the read-ahead, if it starts where the window ends.
-    fn take_from_ahead(&mut self) -> Result<(), FrameError> {
-        let n_kept = self.held.len();
-        let follows = self.start + n_kept as u64;
-        let Some(ahead) = self.ahead.as_mut().filter(|ahead| ahead.position() == follows) else {
-            return Ok(());
-        };
-        if n_kept > HEADROOM_BYTES {
-            return Ok(());
-        }
-        ahead.check_frames(self.takes_frames);
-        let Some(block) = ahead.next() else { return Ok(()) };
-        let mut block = block?;
-        let start = HEADROOM_BYTES - n_kept;
-        block.buffer[start..HEADROOM_BYTES].copy_from_slice(&self.buffer[self.held.clone()]);
-        self.held = start..HEADROOM_BYTES + block.n_bytes;
-        self.checked = block.checked;
-        ahead.give_back(mem::replace(&mut self.buffer, block.buffer));
-        Ok(())
-    }
-
     /// Reads until the window has the length of a block, or `n_bytes` if that is more.
     fn read(&mut self, n_bytes: usize, end: u64) -> Result<(), FrameError> {
         let n_kept = self.held.len();
-        self.checked = 0..0;
         self.buffer.copy_within(self.held.clone(), 0);
         self.held = 0..n_kept;
         let available = usize::try_from(end.saturating_sub(self.start)).unwrap_or(usize::MAX);
@@ -189,31 +182,37 @@ impl Window {
         }
         Ok(())
     }
-
-    /// Starts read-ahead if the whole store seems to be read.
-    fn maybe_start_ahead(&mut self, end: u64) {
-        let position = self.start + self.held.len() as u64;
-        if self.n_in_a_row >= BLOCKS_BEFORE_AHEAD && end.saturating_sub(position) >= MIN_AHEAD_BYTES
-        {
-            self.n_in_a_row = 0;
-            self.ahead = ReadAhead::start(Arc::clone(&self.file), position, end);
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::log::base::format::frame::Stamp;
+    use crate::log::base::format::record::NewRecord;
     use crate::log::base::system::fs::testing::file_of;
+    use crate::log::base::types::Offset;
+
+    /// Four frames of the same length, and that length.
+    fn frames() -> (Vec<u8>, u64) {
+        let mut store = Vec::new();
+        for offset in (1..5).map(Offset) {
+            let stamp = Stamp { offset, timestamp_us: Some(1), ..Stamp::default() };
+            frame::encode(&mut store, &NewRecord::new(b"value"), &stamp);
+        }
+        let n_bytes = store.len() as u64 / 4;
+        (store, n_bytes)
+    }
 
     #[test]
-    fn a_checked_frame_is_known_by_its_position_and_length() {
-        let mut window = Window::new(file_of(&[1; 100]), 10);
-        window.checked = 20..60;
-        assert!(!window.take_checked(30, 10), "no frame starts there");
-        assert!(!window.take_checked(20, 41), "the frame reaches too far");
-        assert!(window.take_checked(20, 10) && window.take_checked(30, 30));
-        assert!(!window.take_checked(60, 10));
+    fn frames_are_checked_together_from_the_second_one_on() {
+        let (store, n_bytes) = frames();
+        let mut window = Window::new(file_of(&store), 1000);
+        window.view(0, 8, 4 * n_bytes).expect("bytes");
+        let checked = [0, 1, 2, 3].map(|number| window.take_checked(number * n_bytes, n_bytes));
+        assert_eq!(checked, [false, true, true, true]);
+        assert!(window.take_checked(2 * n_bytes, n_bytes), "a frame is taken again");
+        assert!(!window.take_checked(2 * n_bytes + 1, 8), "no frame starts there");
+        assert!(!window.take_checked(2 * n_bytes + 9, 8), "nor after those bytes");
     }
 
     #[test]
@@ -226,10 +225,15 @@ mod tests {
 
     #[test]
     fn bytes_that_are_read_again_have_not_been_checked() {
-        let mut window = Window::new(file_of(&[1; 100]), 10);
-        window.view(0, 10, 100).expect("bytes");
-        window.checked = 20..60;
-        window.view(20, 10, 100).expect("bytes");
-        assert!(!window.take_checked(20, 10));
+        let (mut store, n_bytes) = frames();
+        let mut window = Window::new(file_of(&store), 1000);
+        window.view(n_bytes, 8, 4 * n_bytes).expect("bytes");
+        assert!(
+            !window.take_checked(n_bytes, n_bytes) && window.take_checked(2 * n_bytes, n_bytes)
+        );
+        store[3 * n_bytes as usize + 11] ^= 1;
+        window.file = file_of(&store);
+        window.view(0, 8, 4 * n_bytes).expect("bytes");
+        assert!(!window.take_checked(3 * n_bytes, n_bytes));
     }
 }

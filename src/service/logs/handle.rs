@@ -327,7 +327,7 @@ impl LogHandle {
         Ok(!self.copy.with_records(move |log| log.is_damaged_at(offset)).await?)
     }
 
-    async fn read_barrier(&self, offset: Option<Offset>) -> Result<(), ServiceError> {
+    pub(super) async fn read_barrier(&self, offset: Option<Offset>) -> Result<(), ServiceError> {
         match self.copy.read_barrier(offset) {
             Some(wait) => wait.await,
             None => Ok(()),

@@ -8,6 +8,7 @@ use tokio::task::spawn_blocking;
 
 use super::schemas::{Decoder, PreparedDecoder};
 use crate::records::filter::RecordFilter;
+use crate::service::types::chunk;
 use crate::service::{Chunk, LogHandle, Offset, Record, ScanLimits, ServiceError};
 use crate::text::decoded_record::DecodedRecord;
 
@@ -78,6 +79,13 @@ pub(crate) async fn search_decoded(
     // A pattern's cache grows to megabytes. A clone has its own, so a tailing reader keeps none between steps.
     let filter = Arc::new(RecordFilter::clone(filter));
     let deadline = Instant::now() + MAX_STEP_TIME;
+    if decoder.is_none()
+        && filter.is_quick()
+        && let Some(found) = search_in_place(log, from, limits, &filter).await?
+    {
+        return Ok(found);
+    }
+
     let mut found = Found::default();
     found.chunk.next = from;
     let mut read_bytes = 0;
@@ -107,6 +115,38 @@ pub(crate) async fn search_decoded(
             return Ok(found);
         }
     }
+}
+
+/// Takes a step in this server's own copy, and copies only the matches. Returns `None` if that begins with an error.
+/// [`LogHandle::scan`] then reports it, or gets the records from a peer or from the bucket.
+async fn search_in_place(
+    log: &LogHandle,
+    from: Offset,
+    limits: ScanLimits,
+    filter: &Arc<RecordFilter>,
+) -> Result<Option<Found>, ServiceError> {
+    let meter = log.meter();
+    let started = meter.start();
+    log.read_barrier(Some(from)).await?;
+    let log = log.clone();
+    let filter = Arc::clone(filter);
+    let step = move || {
+        // The scan runs without the log's lock, so that a slow pattern holds up nobody.
+        let mut scan = log.blocking_scan(from, Ok)?;
+        scan.limit_skipping(SEARCH_STEP_BYTES as u64);
+        let limits = ScanLimits { skips_corrupt: false, ..limits };
+        let deadline = Instant::now() + MAX_STEP_TIME;
+        let chunk = chunk::read_matching(scan, &limits, &filter, deadline).ok()?;
+        let field = |record: &Record| (record.offset, match_field(&filter, &record.value));
+        let decoded = chunk.records.iter().map(field).filter(|(_, it)| !it.is_empty()).collect();
+        Some(Found { chunk, decoded, ..Found::default() })
+    };
+    let found = spawn_blocking(step).await.map_err(ServiceError::internal)?;
+    if let Some(Found { chunk, .. }) = &found {
+        let n_bytes = chunk.records.iter().map(Record::content_bytes).sum();
+        meter.count_read(started, chunk.records.len() as u64, n_bytes);
+    }
+    Ok(found)
 }
 
 fn memory_bytes(chunk: &Chunk) -> usize {

@@ -2,10 +2,12 @@
 
 use std::mem;
 use std::ops::Range;
+use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::log::{Header, LogError, Offset, RecordRef, Scan};
+use crate::log::{Header, LogError, Offset, RecordRef, Scan, Visitor};
+use crate::records::filter::RecordFilter;
 use crate::service::types::record::{BYTES_PER_RECORD, Record};
 
 /// The limits of a chunk, and what happens at damaged records.
@@ -48,42 +50,18 @@ pub struct Missing {
 /// A chunk ends before a damaged record unless it begins with that: the intact records come out first, and the next
 /// read meets the damage.
 pub(crate) fn read(mut scan: Scan, limits: &ScanLimits) -> Result<Chunk, LogError> {
-    let mut builder = ChunkBuilder::new(limits);
     scan.limit_skipping((limits.max_bytes as u64).clamp(MIN_SKIPPED_BYTES, MAX_SKIPPED_BYTES));
+    ChunkBuilder::new(limits, None).fill(&mut scan, None)
+}
 
-    while builder.has_capacity() && limits.end.is_none_or(|end| scan.position() < end) {
-        let is_in_range = |record: &RecordRef<'_>| limits.end.is_none_or(|end| record.offset < end);
-        match scan.next_record() {
-            None => {
-                // The scan may have skipped aborted records beyond the range.
-                builder.next = limits.end.filter(|end| *end < scan.position());
-                break;
-            }
-            Some(Ok(record)) if !is_in_range(&record) => {
-                builder.next = limits.end;
-                break;
-            }
-            Some(Ok(record)) if !builder.fits(&record) => {
-                builder.next = Some(record.offset);
-                break;
-            }
-            Some(Ok(record)) => {
-                builder.push(&record);
-                builder.push_run(&mut scan);
-            }
-            Some(Err(_)) if !builder.records.is_empty() => break,
-            Some(Err(LogError::Corrupt(corruption))) if limits.skips_corrupt => {
-                let offsets = scan.skip_corrupt()?;
-                if offsets.is_empty() {
-                    return Err(LogError::Corrupt(corruption));
-                }
-                builder.miss(offsets, &corruption.to_string(), false);
-            }
-            Some(Err(error)) => return Err(error),
-        }
-    }
-
-    Ok(builder.finish(&mut scan))
+/// Like [`read`], but copies only the records that match. It ends after `deadline`, and where the scan pauses.
+pub(crate) fn read_matching(
+    mut scan: Scan,
+    limits: &ScanLimits,
+    filter: &RecordFilter,
+    deadline: Instant,
+) -> Result<Chunk, LogError> {
+    ChunkBuilder::new(limits, Some(deadline)).fill(&mut scan, Some(filter))
 }
 
 /// Copies the bytes of all records of a chunk into one buffer, which the records share once it is complete.
@@ -94,8 +72,9 @@ struct ChunkBuilder<'a> {
     n_bytes: usize,
     records: Vec<BufferedRecord>,
     missing: Vec<Missing>,
-    /// The offset at which to continue, if that isn't the scan's position.
-    next: Option<Offset>,
+    deadline: Option<Instant>,
+    /// Whether the scan has passed a record, even one that doesn't match.
+    has_advanced: bool,
 }
 
 /// A record whose value and key are in the buffer.
@@ -107,10 +86,38 @@ struct BufferedRecord {
 }
 
 impl<'a> ChunkBuilder<'a> {
-    fn new(limits: &'a ScanLimits) -> ChunkBuilder<'a> {
-        let buffer = BytesMut::new();
-        let records = Vec::new();
-        ChunkBuilder { limits, buffer, n_bytes: 0, records, missing: Vec::new(), next: None }
+    fn new(limits: &'a ScanLimits, deadline: Option<Instant>) -> ChunkBuilder<'a> {
+        ChunkBuilder {
+            limits,
+            buffer: BytesMut::new(),
+            n_bytes: 0,
+            records: Vec::new(),
+            missing: Vec::new(),
+            deadline,
+            has_advanced: false,
+        }
+    }
+
+    fn fill(mut self, scan: &mut Scan, filter: Option<&RecordFilter>) -> Result<Chunk, LogError> {
+        let from = scan.position();
+        let end = self.limits.end.unwrap_or(Offset(u64::MAX));
+        while self.has_capacity() {
+            match scan.visit(end, filter, &mut self) {
+                Ok(_) => break,
+                Err(_) if self.has_advanced => break,
+                Err(LogError::Corrupt(corruption)) if self.limits.skips_corrupt => {
+                    let offsets = scan.skip_corrupt()?;
+                    if offsets.is_empty() {
+                        return Err(LogError::Corrupt(corruption));
+                    }
+                    self.miss(offsets, &corruption.to_string(), false);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        // The scan may have skipped records beyond the range.
+        let next = scan.position().min(end.max(from));
+        Ok(self.finish(scan, next))
     }
 
     fn has_capacity(&self) -> bool {
@@ -124,7 +131,8 @@ impl<'a> ChunkBuilder<'a> {
     }
 
     fn push(&mut self, record: &RecordRef<'_>) {
-        if self.records.is_empty() {
+        // A search expects few matches.
+        if self.records.is_empty() && self.deadline.is_none() {
             let n_expected = (record.frame_bytes as usize).saturating_mul(self.limits.max_records);
             self.buffer.reserve(n_expected.min(self.limits.max_bytes).min(MAX_RESERVED_BYTES));
         }
@@ -148,18 +156,7 @@ impl<'a> ChunkBuilder<'a> {
         });
     }
 
-    /// Adds the records that the scan has in memory, as far as they fit.
-    fn push_run(&mut self, scan: &mut Scan) {
-        scan.take_run(self.limits.end.unwrap_or(Offset(u64::MAX)), |record| {
-            let fits = self.has_capacity() && self.fits(record);
-            if fits {
-                self.push(record);
-            }
-            fits
-        });
-    }
-
-    fn finish(mut self, scan: &mut Scan) -> Chunk {
+    fn finish(mut self, scan: &mut Scan, next: Offset) -> Chunk {
         let mut bytes = mem::take(&mut self.buffer).freeze();
         let complete = |buffered: BufferedRecord| {
             let BufferedRecord { mut record, value_bytes, key_bytes } = buffered;
@@ -168,7 +165,6 @@ impl<'a> ChunkBuilder<'a> {
             record
         };
         let records = mem::take(&mut self.records).into_iter().map(complete).collect();
-        let next = self.next.unwrap_or(scan.position());
         for offsets in scan.take_lost() {
             let offsets = offsets.start..offsets.end.min(next);
             self.miss(offsets, "discarded by a repair or marked as lost by a backup", true);
@@ -184,6 +180,22 @@ impl<'a> ChunkBuilder<'a> {
             let offsets = offsets.start..end;
             self.missing.push(Missing { offsets, reason: reason.to_owned(), is_lost });
         }
+    }
+}
+
+impl Visitor for ChunkBuilder<'_> {
+    #[inline(always)]
+    fn take(&mut self, record: &RecordRef<'_>) -> bool {
+        let fits = self.has_capacity() && self.fits(record);
+        if fits {
+            self.push(record);
+        }
+        fits
+    }
+
+    fn goes_on(&mut self, _position: Offset) -> bool {
+        self.has_advanced = true;
+        self.has_capacity() && self.deadline.is_none_or(|deadline| Instant::now() < deadline)
     }
 }
 

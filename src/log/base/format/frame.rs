@@ -12,6 +12,7 @@ mod encode;
 mod head;
 mod layout;
 mod message_frame;
+mod run;
 mod tail;
 
 pub(in crate::log) use decode::{
@@ -29,6 +30,7 @@ pub(in crate::log) use layout::{
     MAX_OVERHEAD_BYTES, MIN_FRAME_BYTES, PREFIX_BYTES, TAG_CRC, frame_len, has_length,
 };
 pub(in crate::log) use message_frame::{begin_message, end_message};
+pub(in crate::log) use run::verify_run;
 pub(in crate::log) use tail::TransactionHint;
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //!
 //! Recovery, `verify` and `repair` accept or reject a frame as a whole, and so do copies.
 
-use super::run::Run;
+use super::run::RunRequest;
 use super::{FrameCursor, RecordPosition};
 use crate::log::base::format::frame;
 use crate::log::base::format::record::RecordRef;
@@ -152,33 +152,28 @@ impl FrameCursor {
         end.position - start.position
     }
 
-    /// [`FrameCursor::take_run`] within the current uncompressed batch. Also returns the offset after the run.
+    /// [`FrameCursor::take_run`] within the current uncompressed batch. Returns the bytes that the run takes in it.
     #[inline(never)]
     pub(in crate::log) fn take_run_in_place(
         &mut self,
-        until: Offset,
+        RunRequest { until, selector, .. }: RunRequest<'_>,
         mut take: impl FnMut(&RecordRef<'_>) -> bool,
-    ) -> (Run<'_>, Offset) {
+    ) -> u64 {
         let segment = self.base;
         let position = Position(self.position);
         let from = self.expected;
         let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else {
-            return (Run::default(), from);
+            return 0;
         };
-        let Some(start) = uncompressed.start_of_run(from) else { return (Run::default(), from) };
+        let Some(start) = uncompressed.start_of_run(from) else { return 0 };
         let end = uncompressed.take_run(
             &self.reader,
             until,
+            selector,
             #[inline(always)]
             |record| take(&RecordRef { segment, position, ..record }),
         );
-        let next = from.plus(end.n_records - start.n_records);
-        self.advance_in_batch(next);
-        let run = self.batch.as_ref().and_then(|entered| {
-            let held = entered.uncompressed.as_ref()?.held_from(&self.reader, start);
-            let bytes = held.get(..end.position - start.position)?;
-            Some(Run::in_batch(&entered.batch, bytes, start, segment, position))
-        });
-        (run.unwrap_or_default(), next)
+        self.advance_in_batch(from.plus(end.n_records - start.n_records));
+        (end.position - start.position) as u64
     }
 }

@@ -11,6 +11,7 @@ use crate::log::base::format::record::RecordRef;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{StorageFile, read_full};
 use crate::log::base::types::{CorruptReason, Offset, Position, RelativeOffset, TornTail};
+use crate::log::frames::frame_cursor::run::RunRequest;
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_lengths::FrameLengths;
@@ -223,7 +224,8 @@ impl RecoveryScan {
             self.intact.lengths.note(record.frame_bytes);
             true
         };
-        self.cursor.take_run(Offset(u64::MAX), self.end, |_| true, take);
+        let request = RunRequest { until: Offset(u64::MAX), end: self.end, selector: None };
+        self.cursor.take_run(request, |_| true, take);
     }
 
     fn here(&self) -> RecordPosition {

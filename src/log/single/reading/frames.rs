@@ -232,14 +232,49 @@ impl Frames {
                 count += scan.expand_run(end, &mut self.bytes) as f64;
                 self.next = scan.position();
             }
+            let mut is_full = is_full(self.bytes.len(), has_more);
+            if !is_full && !scan.is_in_place() {
+                let start = self.bytes.len();
+                is_full = self.copy_run(scan, end);
+                let frames = start..self.bytes.len();
+                count += frames.len() as f64 * scan.last_count_ratio().unwrap_or(1.0);
+                if let Some((collector, block)) = collector.as_mut().zip(scan.last_block())
+                    && !frames.is_empty()
+                {
+                    collector.note(block, frames);
+                }
+            }
             if ratio.is_some() || self.count.is_some() {
                 self.count = Some(count as u64);
             }
-            if self.bytes.len() >= READ_BYTES * if has_more { 4 } else { 1 } {
+            if is_full {
                 break;
             }
         }
         Ok(())
+    }
+
+    /// Copies the frames of the next run at once. Returns whether the read is full.
+    fn copy_run(&mut self, scan: &mut Scan, end: Offset) -> bool {
+        let mut n_total = self.bytes.len();
+        let mut has_ended = false;
+        // A collector has to know which frames have a Raft index, so those of a pack come one by one.
+        let takes_raft_index = scan.last_block().is_none();
+        let n_bytes = scan.take_run(end, None, |record| {
+            let BatchFields { has_more, raft_index } = record.batch();
+            if has_ended || (raft_index != 0 && !takes_raft_index) {
+                return false;
+            }
+            self.highest_transaction = self.highest_transaction.max(record.transaction());
+            n_total += record.frame_bytes as usize;
+            has_ended = is_full(n_total, has_more);
+            true
+        });
+        if n_bytes > 0 {
+            self.bytes.extend_from_slice(scan.last_frame(n_bytes));
+            self.next = scan.position();
+        }
+        has_ended
     }
 
     /// Before the first frame, makes room for as many of its size as are expected.
@@ -250,6 +285,11 @@ impl Frames {
             self.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
         }
     }
+}
+
+/// Whether a read of frames ends after `n_bytes`, if the last of them does or doesn't belong to an unfinished batch.
+const fn is_full(n_bytes: usize, has_more: bool) -> bool {
+    n_bytes >= READ_BYTES * if has_more { 4 } else { 1 }
 }
 
 /// See [`Frames::previous_tag`].

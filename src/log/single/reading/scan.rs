@@ -3,7 +3,9 @@
 mod batch_run;
 mod isolation;
 mod isolation_state;
+mod pieces;
 mod position;
+mod visit;
 mod whole_batches;
 
 use std::ops::Range;
@@ -11,14 +13,14 @@ use std::sync::Arc;
 
 pub(crate) use self::batch_run::{BatchInBuffer, BatchRun, RunEnd};
 use self::isolation_state::{IsolationState, Step};
+use self::pieces::Pieces;
+pub(crate) use self::visit::VisitEnd;
 pub(crate) use self::whole_batches::ScanItem;
 use super::fingerprint::Fingerprint;
-use super::isolation::ReadAction;
 use super::view::View;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::frames::frame_cursor::FrameCursor;
-use crate::log::frames::frame_cursor::run::Run;
 use crate::log::segment::Segment;
 use crate::log::segment::open_files::OpenFiles;
 use crate::log::segment::pack::block::Block;
@@ -61,6 +63,10 @@ struct ScanPosition {
     end: u64,
     /// In a pack: hands `cursor` one run of records after the other.
     blocks: Option<PackCursor>,
+    /// In a plain segment: hands `cursor` the pieces that other threads have read.
+    pieces: Option<Box<Pieces>>,
+    /// The position from which on such threads are worth starting.
+    pieces_from: u64,
 }
 
 impl Scan {
@@ -138,47 +144,6 @@ impl Scan {
         self.lend(held)
     }
 
-    /// Offers `take` the next records before `to`, as far as they are in memory and need no special care. Moves past
-    /// those for which it returns `true`, and stops at the first other one.
-    ///
-    /// This is faster than [`Scan::next_record`], but reads nothing and reports nothing. So a caller has to alternate
-    /// between the two. The records of an uncompressed batch come without a checksum, and with an estimate in
-    /// `frame_bytes`.
-    #[inline(always)]
-    pub(crate) fn take_run(
-        &mut self,
-        to: Offset,
-        take: impl FnMut(&RecordRef<'_>) -> bool,
-    ) -> Run<'_> {
-        let Some(current) = &mut self.current else { return Run::default() };
-        if self.at != current.cursor.expected() || self.view.n_truncations() != self.n_truncations {
-            return Run::default();
-        }
-
-        if let Some(transaction) = current.cursor.transaction_in_place() {
-            let is_shown = transaction == 0
-                || self.isolation.is_raw
-                || matches!(self.view.read_action(self.at, transaction), Ok(ReadAction::Show));
-            if !is_shown {
-                return Run::default();
-            }
-            // `self.last` stays an earlier record of the same batch, which identifies the log just as well.
-            let (run, next) = current.cursor.take_run_in_place(current.until.min(to), take);
-            self.at = next;
-            return run;
-        }
-
-        let admits = |frame: &[u8]| self.isolation.passes_at_a_glance(frame);
-        let run = current.cursor.take_run(current.until.min(to), current.end, admits, take);
-        if let Some(last) = run.last() {
-            self.at = last.offset.next();
-            if self.view.is_reopened {
-                self.last = Some(Fingerprint::of(&last));
-            }
-        }
-        run
-    }
-
     /// Like [`Scan::take_run`] for a raw scan within an uncompressed batch, but appends the frames of the records.
     /// Leaves the batch's last record to [`Scan::next_record`]. Returns the bytes that the others take in the batch.
     pub(super) fn expand_run(&mut self, to: Offset, frames: &mut Vec<u8>) -> usize {
@@ -212,6 +177,9 @@ impl Scan {
     #[inline(never)]
     fn prepare(&mut self) -> Result<Step, LogError> {
         self.drop_stale_buffer();
+        if let Some(current) = &mut self.current {
+            current.start_pieces_if_due();
+        }
         if self.current.as_ref().is_none_or(|current| self.at >= current.until) {
             match self.advance() {
                 // The tail was truncated meanwhile, and other records may have the offsets that `advance` has read.
@@ -229,9 +197,14 @@ impl Scan {
         self.apply_isolation()
     }
 
-    /// The frame of the record that was returned last, which takes `n_bytes`.
+    /// The frame of the record that was returned last, or the frames of the last run, which take `n_bytes`.
     pub(in crate::log) fn last_frame(&self, n_bytes: u64) -> &[u8] {
         self.current.as_ref().map_or(&[], |current| current.cursor.last_frame(n_bytes))
+    }
+
+    /// Whether the next record is in an uncompressed batch, where it has no frame.
+    pub(super) fn is_in_place(&self) -> bool {
+        self.current.as_ref().is_some_and(|it| it.cursor.transaction_in_place().is_some())
     }
 
     /// The block of the record that was returned last, if that came from a pack.

@@ -59,8 +59,7 @@ pub(in crate::log) fn decode(frame: &[u8]) -> Result<RecordRef<'_>, CorruptReaso
     decode_with(frame, false)
 }
 
-/// Like [`decode`], but doesn't compute the checksum if `is_checked`: the read-ahead thread has
-/// verified it by [`has_right_checksum`].
+/// Like [`decode`], but doesn't compute the checksum if `is_checked`: the caller has verified it.
 ///
 /// This function and those that it calls are inlined into the caller's loop. Returning a record
 /// from one function to the next would take about as long as decoding it.

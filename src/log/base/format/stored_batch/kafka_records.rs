@@ -80,9 +80,9 @@ impl<'a> KafkaRecords<'a> {
     }
 
     /// Reads a record with the timestamp and the headers that it has in the expansion of a batch whose first record has
-    /// the time `first_us`.
+    /// the time `first_us`. Also returns the position at which it ends.
     #[inline(always)]
-    pub(super) fn next_as_stored(&mut self, first_us: u64) -> Parsed<NewRecord<'_>> {
+    pub(super) fn next_as_stored(&mut self, first_us: u64) -> Parsed<(NewRecord<'_>, usize)> {
         let record = self.next_without_headers()?;
         let timestamp_us = first_us.max(self.max_timestamp_ms.saturating_mul(1000));
         let headers = &self.headers[..self.n_headers];
@@ -90,7 +90,10 @@ impl<'a> KafkaRecords<'a> {
             self.push_created(created_ms);
         }
         let headers = &self.headers[..self.n_headers];
-        Ok(NewRecord { headers, timestamp_us: Some(timestamp_us), ..record })
+        Ok((
+            NewRecord { headers, timestamp_us: Some(timestamp_us), ..record },
+            self.place().position,
+        ))
     }
 
     #[inline(always)]

@@ -39,12 +39,13 @@ impl<'a> UncompressedRecords<'a> {
 
     /// Returns the next record as its expansion has it, but without building a frame. So it has no checksum, no
     /// producer and no transaction, and `frame_bytes` is an estimate. The caller fills in `segment` and `position`.
+    /// Also returns the position in the batch's records at which the record ends.
     #[inline(always)]
-    pub(in crate::log) fn next_in_place(&mut self) -> Parsed<RecordRef<'_>> {
+    pub(in crate::log) fn next_in_place(&mut self) -> Parsed<(RecordRef<'_>, usize)> {
         let batch = self.batch;
         let number = self.records.n_records;
-        let record = self.records.next_as_stored(batch.timestamp_us)?;
-        Ok(RecordRef {
+        let (record, end) = self.records.next_as_stored(batch.timestamp_us)?;
+        let record = RecordRef {
             value: record.value,
             offset: batch.offset.plus(number),
             term: batch.term,
@@ -57,6 +58,7 @@ impl<'a> UncompressedRecords<'a> {
             segment: Offset(0),
             position: Position(0),
             frame_bytes: record.content_bytes() + EXPECTED_GROWTH_BYTES as u64,
-        })
+        };
+        Ok((record, end))
     }
 }

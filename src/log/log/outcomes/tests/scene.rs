@@ -32,7 +32,7 @@ pub(super) fn offsets_in_runs(scan: &mut Scan) -> Vec<u64> {
     let mut offsets = Vec::new();
     while let Some(record) = scan.next_record() {
         offsets.push(record.unwrap().offset.0);
-        scan.take_run(Offset(u64::MAX), |record| {
+        scan.take_run(Offset(u64::MAX), None, |record| {
             offsets.push(record.offset.0);
             true
         });

@@ -112,18 +112,12 @@ fn compare_scans(dir: &TempDir, random: &mut Random) -> usize {
     let in_runs = trace(reader.scan(from).unwrap(), |scan, seen| {
         let to = scan.position().plus(if random.happens(20) { random.within(0..=9) } else { 9999 });
         let n_before = seen.len();
-        let run = scan.take_run(to, |record| {
+        scan.take_run(to, None, |record| {
             assert!(record.offset < to);
             let is_taken = !random.happens(1);
             seen.extend(is_taken.then(|| describe(record)));
             is_taken
         });
-        let mut again = Vec::new();
-        run.visit(|record| {
-            again.push(describe(record));
-            true
-        });
-        assert_eq!(again, seen[n_before..]);
         n_in_runs += seen.len() - n_before;
     });
     let one_by_one = trace(reader.scan(from).unwrap(), |_, _| {});
@@ -150,7 +144,7 @@ fn a_scan_in_runs_sees_the_same_records_damage_and_losses() {
     assert!(n_in_runs > 0);
 }
 
-/// Read-ahead verifies checksums for the scan, and begins after 4 MiB.
+/// Other threads verify checksums for a scan after its first 4 MiB.
 #[test]
 fn a_run_stops_at_damage_that_was_read_ahead() {
     let (dir, log) = new_log(LogConfig::default());
@@ -160,7 +154,7 @@ fn a_run_stops_at_damage_that_was_read_ahead() {
         store.write_at(b"x", position).unwrap();
     }
     let in_runs = trace(log.scan(Offset(0)).unwrap(), |scan, seen| {
-        scan.take_run(Offset(u64::MAX), |record| {
+        scan.take_run(Offset(u64::MAX), None, |record| {
             seen.push(describe(record));
             true
         });
@@ -178,7 +172,7 @@ fn a_run_has_no_records_from_before_a_tail_truncation() {
     scan.next_record().unwrap().unwrap();
     log.truncate_after(Offset(1)).unwrap();
     log.append(&Append::new(&[NewRecord::new(b"new"); 9])).unwrap();
-    scan.take_run(Offset(9), |record| {
+    scan.take_run(Offset(9), None, |record| {
         assert_eq!(record.value, b"new");
         true
     });

@@ -107,10 +107,10 @@ fn uncompressed_batches_give_the_same_records_and_frames_too() {
     while let Some(record) = scan.next_record() {
         records.push(record.unwrap().to_record());
         let n_before = records.len();
-        let run = scan.take_run(Offset(500), |_| !random.happens(2));
-        run.visit(|record| {
-            records.push(record.to_record());
-            true
+        scan.take_run(Offset(500), None, |record| {
+            let is_taken = !random.happens(2);
+            records.extend(is_taken.then(|| record.to_record()));
+            is_taken
         });
         n_in_runs += records.len() - n_before;
     }
@@ -137,7 +137,7 @@ fn small_uncompressed_batches_give_the_same_records_and_frames_too() {
     let mut n_in_runs = 0;
     while scan.next_record().transpose().unwrap().is_some() {
         let start = scan.position();
-        scan.take_run(twins.mixed.next_offset(), |_| true);
+        scan.take_run(twins.mixed.next_offset(), None, |_| true);
         n_in_runs += scan.position().since(start);
     }
     assert!(n_in_runs >= 5 * 9 + 19, "some batches are EXPANDED: {n_in_runs} records in runs");

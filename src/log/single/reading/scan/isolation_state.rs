@@ -59,6 +59,11 @@ impl IsolationState {
 
     pub(super) fn count_skipped(&mut self, n_bytes: u64) -> Step {
         self.skipped_bytes = self.skipped_bytes.saturating_add(n_bytes);
+        self.count_passed(n_bytes)
+    }
+
+    /// Counts bytes towards the next pause.
+    pub(super) fn count_passed(&mut self, n_bytes: u64) -> Step {
         self.skipped_since_pause = self.skipped_since_pause.saturating_add(n_bytes);
         if self.skipped_since_pause < self.max_skipped_bytes {
             return Step::Repeat;

@@ -3,8 +3,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::pieces::{LONG_SCAN_BYTES, Pieces};
 use super::{Scan, ScanPosition, note_lost};
-use crate::log::base::types::{LogError, Offset};
+use crate::log::base::types::{LogError, Offset, Position};
+use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::segment::Segment;
 use crate::log::segment::open_files::OpenFiles;
 use crate::log::segment::pack::cursor::Found;
@@ -180,12 +182,42 @@ impl ScanPosition {
                 until,
                 end: 0,
                 blocks: Some(blocks),
+                pieces: None,
+                pieces_from: u64::MAX,
             });
         }
         let extent = segment.extent();
         let cursor = segment.cursor_at(&files, visible.start)?;
         let until = segment.base.plus(extent.n_records).min(visible.end);
-        Ok(ScanPosition { segment, files, cursor, until, end: extent.end, blocks: None })
+        let pieces_from = cursor.position() + LONG_SCAN_BYTES;
+        let end = extent.end;
+        Ok(ScanPosition {
+            segment,
+            files,
+            cursor,
+            until,
+            end,
+            blocks: None,
+            pieces: None,
+            pieces_from,
+        })
+    }
+
+    /// Starts threads for the rest of the segment, if the scan has come far enough.
+    #[inline]
+    pub(super) fn start_pieces_if_due(&mut self) {
+        let position = self.cursor.position();
+        if position < self.pieces_from || self.pieces.is_some() {
+            return;
+        }
+        // Attempts get rarer, since those in a segment of stored batches all fail.
+        self.pieces_from = position.saturating_mul(2);
+        let at = RecordPosition { offset: self.cursor.expected(), position: Position(position) };
+        let pieces = Pieces::start(&self.files, self.segment.base, at, (self.until, self.end));
+        self.pieces = pieces.map(Box::new);
+        if self.pieces.is_some() {
+            self.until = at.offset;
+        }
     }
 
     /// Whether the open file has the offset `at`. Takes the records that have become visible below `next`.
@@ -199,6 +231,10 @@ impl ScanPosition {
         if continues {
             self.until = until;
             self.end = extent.end;
+            match self.pieces.as_mut().and_then(|pieces| pieces.hand_over(&mut self.cursor)) {
+                Some(end_of_piece) => self.until = until.min(end_of_piece),
+                None => self.pieces = None,
+            }
         }
         continues
     }

@@ -1,0 +1,100 @@
+//! Selects records without testing each one: many are searched at once for a literal that every match has.
+
+use std::ops::Range;
+
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::types::Offset;
+
+/// After so many hits in adjacent records, searching twice costs more than it saves.
+const MAX_ADJACENT_HITS: u32 = 8;
+
+/// The part of a record in which a [`Selector`] expects its literals.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    Value,
+    KeyOrHeader,
+}
+
+/// Decides which records a scan offers to a [`Visitor`].
+pub(crate) trait Selector: Send + Sync {
+    fn matches(&self, record: &RecordRef<'_>) -> bool;
+
+    /// The part in which every matching record has one of the selector's literals; `None` if there are no literals.
+    fn literal_part(&self) -> Option<Part>;
+
+    /// Where the first of those literals begins in any bytes.
+    fn find_literal(&self, bytes: &[u8]) -> Option<usize>;
+}
+
+/// Gets the selected records of a scan, in order.
+pub(crate) trait Visitor {
+    /// Returns `false` to stop the scan before this record.
+    fn take(&mut self, record: &RecordRef<'_>) -> bool;
+
+    /// Called after each run, also if none of its records was selected. All records before `position` have been taken
+    /// or ruled out. Returns `false` to stop the scan there.
+    fn goes_on(&mut self, _position: Offset) -> bool {
+        true
+    }
+}
+
+impl<F: FnMut(&RecordRef<'_>) -> bool> Visitor for F {
+    #[inline(always)]
+    fn take(&mut self, record: &RecordRef<'_>) -> bool {
+        self(record)
+    }
+}
+
+/// Applies a selector to the consecutive records in one buffer.
+pub(in crate::log) struct Sieve<'a> {
+    /// `None` selects every record.
+    selector: Option<&'a dyn Selector>,
+    /// No literal lies between the next record's start and this position.
+    clear_to: usize,
+    /// Whether one begins at that position.
+    is_hit: bool,
+    n_adjacent_hits: u32,
+}
+
+impl<'a> Sieve<'a> {
+    #[inline]
+    pub(in crate::log) fn new(selector: Option<&'a dyn Selector>) -> Sieve<'a> {
+        let has_literals = selector.is_some_and(|it| it.literal_part().is_some());
+        let n_adjacent_hits = if has_literals { 0 } else { MAX_ADJACENT_HITS };
+        Sieve { selector, clear_to: 0, is_hit: false, n_adjacent_hits }
+    }
+
+    /// Whether `record` is selected. Its stored form is at `place` in `bytes`, after that of the previous record.
+    #[inline(always)]
+    pub(in crate::log) fn selects(
+        &mut self,
+        record: &RecordRef<'_>,
+        bytes: &[u8],
+        place: Range<usize>,
+    ) -> bool {
+        // The selector gets a copy, so that the fields of all other records can stay in registers.
+        self.selector.is_none_or(|it| self.may_match(bytes, place) && it.matches(&{ *record }))
+    }
+
+    /// Returns `false` only if the record at `place` has none of the literals.
+    #[inline(always)]
+    pub(in crate::log) fn may_match(&mut self, bytes: &[u8], place: Range<usize>) -> bool {
+        self.n_adjacent_hits >= MAX_ADJACENT_HITS
+            || (place.end > self.clear_to && self.search(bytes, place))
+    }
+
+    #[inline(never)]
+    fn search(&mut self, bytes: &[u8], place: Range<usize>) -> bool {
+        if self.is_hit && place.start <= self.clear_to {
+            return true;
+        }
+        // The run may end at any record, so the search gets ahead only in proportion to what is behind it.
+        let limit = place.end.saturating_mul(8).min(bytes.len());
+        let hit = self.selector.and_then(|it| it.find_literal(&bytes[place.start..limit]));
+        self.is_hit = hit.is_some();
+        self.clear_to = hit.map_or(limit, |hit| place.start + hit);
+        let is_in_record = self.clear_to < place.end;
+        self.n_adjacent_hits = if is_in_record { self.n_adjacent_hits + 1 } else { 0 };
+        is_in_record
+    }
+}
