@@ -61,7 +61,7 @@ fn written_time_point(time: TimePoint) -> Option<String> {
     match time {
         TimePoint::At(micros) => format_rfc3339(micros).map(|time| format!("@{time}")),
         // Written with a zone, it would be parsed as `At`.
-        TimePoint::InZone(_) => None,
+        TimePoint::InZone(_) | TimePoint::AtClockChange(_) => None,
         TimePoint::Ago(ago) => written_duration(ago).map(|ago| format!("@-{ago}")),
     }
 }

@@ -181,7 +181,7 @@ pub(crate) fn open_destination(
     options: &Options,
     observer: &dyn Observer,
 ) -> Result<BackupDir, BackupError> {
-    let logs = source::logs(source, options.only.as_ref())?;
+    let logs = source::logs(source, options.listed())?;
     if !logs.iter().any(|log| options.selects(&log.name)) {
         return Err(BackupError::AllExcluded);
     }
@@ -191,7 +191,7 @@ pub(crate) fn open_destination(
     {
         observer.note(&format!("--exclude {name} matches no log"));
     }
-    if options.only.as_ref().is_none_or(|only| only.partition_number() == 0) {
+    if options.only.as_ref().is_none_or(|only| !only.is_partition()) {
         observer.note_topics(&logs);
     }
 
@@ -281,7 +281,7 @@ impl<'a> BackupPass<'a> {
             return Err(BackupError::OtherServersAccess { backup: self.path.to_owned() });
         }
 
-        let only = self.options.only.as_ref();
+        let only = self.options.listed();
         // The time comes before the cut, so that the copy gets all that the source had acknowledged by then.
         let as_of = self.source.as_of(now_us());
         // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.

@@ -13,7 +13,7 @@ use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::promotion_plan::PromotionStage;
 use crate::log::fs::OsFileSystem;
-use crate::log::{Catalog, Cursor, LogEntry, LogError, LogName, Offset};
+use crate::log::{Catalog, Cursor, LogChoice, LogEntry, LogError, LogName, Offset};
 use crate::text::time::display_time;
 use crate::text::words::{named, quoted};
 
@@ -24,8 +24,8 @@ pub(super) const RECREATED: &str = "was deleted and created again";
 /// What a run copies, and what it may change in the backup.
 #[derive(Default)]
 pub(crate) struct Options {
-    pub(crate) only: Option<LogName>,
-    pub(crate) excluded: Vec<LogName>,
+    pub(crate) only: Option<LogChoice>,
+    pub(crate) excluded: Vec<LogChoice>,
     /// Whether the logs that the source's ACL hides aren't wanted.
     pub(crate) is_visible_only: bool,
     pub(crate) prunes: bool,
@@ -44,6 +44,12 @@ pub(crate) struct Options {
 }
 
 impl Options {
+    /// The log or the topic that the source is asked for. For `NAME~0` that is the topic, whose other partitions then
+    /// count as excluded.
+    pub(super) fn listed(&self) -> Option<&LogName> {
+        self.only.as_ref().map(|only| &only.log)
+    }
+
     pub(super) fn selects(&self, name: &LogName) -> bool {
         self.only.as_ref().is_none_or(|only| only.covers(name))
             && !self.excluded.iter().any(|excluded| excluded.covers(name))

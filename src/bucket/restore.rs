@@ -29,8 +29,8 @@ use crate::log::copies::backup::{self, BackupDir};
 use crate::log::copies::bucket::{BucketCopy, Committed, Key, Manifest, Save};
 use crate::log::fs::FileSystem;
 use crate::log::{
-    BucketState, CatalogError, CatalogReader, Cursor, Eviction, Frames, LogEntry, LogError, LogId,
-    LogName, ONLY_GAPS, ObjectId, Offset, StoredFeature,
+    BucketState, CatalogError, CatalogReader, Cursor, Eviction, Frames, LogChoice, LogEntry,
+    LogError, LogId, LogName, ONLY_GAPS, ObjectId, Offset, StoredFeature,
 };
 use crate::text::time::now_us;
 
@@ -43,7 +43,7 @@ pub(crate) enum Scope {
     /// All logs, into an independent directory.
     All,
     /// One log or topic, into an independent directory.
-    Only(LogName),
+    Only(LogChoice),
     /// Whole topics, into an independent directory.
     Topics(Vec<LogName>),
     /// All logs, for a server that continues the backup.
@@ -60,6 +60,8 @@ pub(crate) struct Restore {
     pub(crate) manifest: Manifest,
     /// The logs to restore, as they will be in the catalog.
     pub(crate) logs: Vec<LogEntry>,
+    /// The other partitions of the topic, if only its partition 0 is restored.
+    excluded: BTreeSet<LogName>,
     /// The objects that a takeover relies on, and the bucket lacks.
     pub(crate) lost: Vec<LostObject>,
     /// Whether a takeover may go on without the lost packs that it wouldn't download.
@@ -114,14 +116,16 @@ impl Restore {
         };
         let logs = Vec::from_iter(catalog.logs().filter(is_selected).map(restored));
         if let (Scope::Only(only), []) = (&scope, &logs[..]) {
-            return Err(CatalogError::NoSuchLog { name: only.to_string() }.into());
+            return Err(CatalogError::NoSuchLog { name: only.log.to_string() }.into());
         }
+        let is_left_out = |log: &LogName| matches!(&scope, Scope::Only(only) if only.log.covers(log) && !only.covers(log));
+        let excluded = catalog.logs().map(|log| log.name.clone()).filter(is_left_out).collect();
 
         let lost = match inventory {
             Some(inventory) => inventory.lost(&bucket, &manifest, &logs).await?,
             None => Vec::new(),
         };
-        Ok(Restore { bucket, scope, root, manifest, logs, lost, accepts_loss: false })
+        Ok(Restore { bucket, scope, root, manifest, logs, excluded, lost, accepts_loss: false })
     }
 
     /// The first lost object that keeps a takeover from beginning.
@@ -243,7 +247,8 @@ impl Restore {
             as_of.time_us = None;
         }
         if let Scope::Only(only) = &self.scope {
-            as_of.only = Some(only.clone());
+            as_of.only = Some(only.log.clone());
+            as_of.excluded.clone_from(&self.excluded);
         }
         as_of
     }

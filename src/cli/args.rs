@@ -2,7 +2,7 @@
 
 use std::env;
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{ArgAction, Args, Command as ClapCommand, CommandFactory, Parser, Subcommand};
 
@@ -26,7 +26,7 @@ use super::commands::truncate::TruncateArgs;
 use super::commands::verify::VerifyArgs;
 use super::parsing::log_target::LogTarget;
 use super::parsing::partition_args::PartitionArgs;
-use super::parsing::place_flags::{DEFAULT_DIR, LOGIN_FLAGS, server_flag};
+use super::parsing::place_flags::{DEFAULT_DIR, LOGIN_FLAGS};
 use super::parsing::settings::home;
 use super::parsing::typed_flags::TypedFlags;
 use super::parsing::{log_alias, retry_help};
@@ -34,9 +34,9 @@ use super::reporting::context::Context;
 use super::reporting::logging::{LogFormat, RECOVERY, ROLLBACK};
 use super::reporting::output::OutputFormat;
 use super::reporting::suggestions::{PlaceFlags, Scope};
+use super::reporting::topic_notes::SHOWS_ALL;
 use super::server_commands::{ServerCommand, WatchCommand};
-use super::target::Target;
-use crate::log::LogName;
+use crate::log::{LogChoice, LogName};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -61,6 +61,10 @@ pub(crate) struct Cli {
     #[arg(skip)]
     pub(crate) typed: TypedFlags,
 
+    /// Whether `--log` or `--topic` was typed.
+    #[arg(skip)]
+    pub(crate) names_log: bool,
+
     /// Whether the command is one such as `topics list` or `groups describe`.
     #[arg(skip)]
     pub(crate) only_shows: bool,
@@ -82,9 +86,9 @@ pub(crate) struct GlobalArgs {
     #[arg(short, long, global = true, env = "PROGLOG_DIR", default_value = DEFAULT_DIR)]
     pub(crate) dir: PathBuf,
 
-    /// A named log in the directory or on the server [default: the default log, @default]
-    #[arg(long, global = true, env = "PROGLOG_LOG", value_name = "NAME", value_parser = LogName::new)]
-    pub(crate) log: Option<LogName>,
+    /// A named log, or a topic's partition such as orders~0 [default: the default log, @default]
+    #[arg(long, global = true, env = "PROGLOG_LOG", value_name = "NAME", value_parser = LogChoice::parse)]
+    pub(crate) log: Option<LogChoice>,
 
     /// A TOML file with values for flags
     #[arg(long, global = true, env = "PROGLOG_CONFIG", value_name = "FILE")]
@@ -156,42 +160,9 @@ impl Cli {
         Context { place: self.place.clone(), scope, ..self.global.context() }
     }
 
-    /// Names the directory of a command that uses one which wasn't typed, although others use a configured server.
-    pub(crate) fn note_ignored_server(&self, context: &Context) {
-        let Some(address) = &self.configured_server else { return };
-        let uses_directory =
-            self.command.uses_segments() || matches!(self.command, Command::Pack(_));
-        if !uses_directory || self.typed.has("--dir") {
-            return;
-        }
-        let server = server_flag(address);
-        let advice = match self.command {
-            Command::Truncate(_) => format!("add `{}` to truncate there", server.trim_start()),
-            _ => format!(
-                "`proglog info{server}` shows the damage that the server has found, and `proglog verify --dir \
-                 SERVER_DIR` checks all its files"
-            ),
-        };
-        context.of_all_logs().note(&format!(
-            "this command uses the directory {}, not the server that PROGLOG_SERVER or the configuration file names; \
-             {advice}",
-            context.root.display()
-        ));
-    }
-
-    /// Names the variables that steer the counterpart of the command, but not the command itself. It doesn't follow
-    /// them, since released scripts would then write to another log, or remove records.
+    /// Names the variables for limits that only `serve` follows. With them, a script's `append` would remove records.
     pub(crate) fn note_ignored_variables(&self, context: &Context) {
         let is_set = |name: &str| env::var_os(name).is_some_and(|value| !value.is_empty());
-        if is_set("PROGLOG_TOPIC")
-            && context.scope == Scope::Unnamed
-            && self.command.keeps_to_one_log()
-            && !matches!(self.command, Command::Read(_))
-        {
-            context.note("only `read` follows PROGLOG_TOPIC, so this command uses the default log; --topic names \
-                          another");
-        }
-
         if matches!(self.command, Command::Append(_)) && self.command.uses_segments() {
             let limits = [
                 ("PROGLOG_RETAIN_BYTES", "--retain-bytes"),
@@ -256,6 +227,7 @@ impl Command {
     pub(crate) fn choose(&mut self, target: LogTarget) {
         match self {
             Command::Watch(command) => command.choose(target),
+            Command::Bench(args) => args.choose(target),
             _ if target != LogTarget::Directory => {}
             Command::Append(args) => args.server.server = None,
             Command::Read(args) => args.server.server = None,
@@ -267,7 +239,6 @@ impl Command {
             Command::Cursors(args) => args.server_mut().server = None,
             Command::Groups(args) => args.server_mut().server = None,
             Command::Transactions(args) => args.server_mut().server = None,
-            Command::Bench(args) => args.forget_server(),
             _ => {}
         }
     }
@@ -298,20 +269,6 @@ impl Command {
         )
     }
 
-    /// The directory or the server of a command that works on one log only.
-    pub(crate) fn target_of_log(&mut self, root: &Path) -> Option<Target> {
-        let server = match self {
-            Command::Append(args) => &args.server,
-            Command::Read(args) => &args.server,
-            Command::Info(args) => &args.server,
-            Command::Truncate(args) => &args.server,
-            Command::Cursors(args) => &*args.server_mut(),
-            Command::Verify(args) if args.all => return None,
-            _ => return self.uses_segments().then(|| Target::directory(root)),
-        };
-        server.target(root).ok()
-    }
-
     /// The value of `--topic`, for the commands that take either that or `--log`.
     pub(crate) fn topic_mut(&mut self) -> Option<&mut Option<LogName>> {
         match self {
@@ -337,17 +294,15 @@ impl Command {
         }
     }
 
-    /// What a command that works on one partition would do with `--topic`, as the end of a sentence.
-    pub(crate) const fn use_of_topic(&self) -> Option<&'static str> {
+    /// What a command that works on one log does with `--topic`, as the end of a sentence.
+    pub(crate) const fn use_of_topic(&self) -> &'static str {
         match self {
-            Command::Append(_) => Some("each record goes to its own partition"),
-            Command::Truncate(_) => Some("all partitions are truncated"),
-            Command::Verify(_) => Some("all partitions are checked"),
-            Command::Repair(_) => Some("all partitions are repaired"),
-            Command::Info(_) | Command::DumpIndex(_) | Command::Watch(_) => {
-                Some("all partitions are shown")
-            }
-            _ => None,
+            Command::Append(_) => "each record goes to its own partition",
+            Command::Read(_) => "all partitions are read",
+            Command::Truncate(_) => "all partitions are truncated",
+            Command::Verify(_) => "all partitions are checked",
+            Command::Repair(_) => "all partitions are repaired",
+            _ => SHOWS_ALL,
         }
     }
 
@@ -368,7 +323,7 @@ impl GlobalArgs {
         Context {
             dir: home::directory(&self.dir),
             root: home::directory(&self.dir),
-            log: self.log.clone().unwrap_or_default(),
+            log: self.log.as_ref().map(|choice| choice.log.clone()).unwrap_or_default(),
             output: self.output,
             progress: !self.no_progress && !self.quiet,
             quiet: self.quiet,

@@ -146,6 +146,7 @@ fn complete(
     let alias = log_alias::typed(matches)?;
     let is_log_typed =
         alias.is_some() || matches.value_source("log") == Some(ValueSource::CommandLine);
+    cli.names_log = is_log_typed || TypedFlags::of(matches).has("--topic");
     cli.global.log = alias.or(cli.global.log.take());
     if let Command::Restore(args) = &mut cli.command {
         // As for a backup, a default must not leave logs out.
@@ -165,7 +166,7 @@ fn complete(
     if let Command::Topics(args) = &mut cli.command {
         args.keep_only_given(matches);
     }
-    choose_logs(&mut cli, matches, target, file)?;
+    choose_logs(&mut cli, matches)?;
     choose_target(&mut cli, target);
 
     if let Command::Backup(args) = &mut cli.command {
@@ -205,20 +206,10 @@ fn complete(
 }
 
 /// Leaves the command a topic, one log or neither, of what `--topic`, `--partition` and `--log` name.
-#[cfg_attr(not(feature = "program"), expect(unused_variables, reason = "only a server is checked"))]
-fn choose_logs(
-    cli: &mut Cli,
-    matches: &ArgMatches,
-    target: LogTarget,
-    file: Option<&ConfigFile>,
-) -> Result<(), Failure> {
+fn choose_logs(cli: &mut Cli, matches: &ArgMatches) -> Result<(), Failure> {
     drop_configured_topic(&mut cli.command, matches);
     if let Some(topic) = cli.command.topic_mut() {
         log_target::choose_log_or_topic(matches, &mut cli.global.log, topic)?;
-    }
-    #[cfg(feature = "program")]
-    if target != LogTarget::Server {
-        check_truncated_topic(cli, matches, file)?;
     }
     let Some((topic, partition)) = cli.command.partition_mut() else { return Ok(()) };
     partition.narrow(topic, &mut cli.global.log, &TypedFlags::of(matches))
@@ -259,38 +250,13 @@ fn record_typed_flags(cli: &mut Cli, matches: &ArgMatches) {
 /// Leaves the command only the directory or the server that it has to use.
 fn choose_target(cli: &mut Cli, target: LogTarget) {
     cli.command.choose(target);
-    // Scripts that truncate a directory may have a default server for other commands, whose records must stay.
+    // The directory may be meant although a default server is set, so `meant` then asks for a flag.
     if let Command::Truncate(args) = &mut cli.command
         && target == LogTarget::AsNamed
         && log_dir::is_standalone(&cli.global.context().root)
     {
         args.server.server = None;
     }
-}
-
-/// Rejects a `truncate --topic` that would use a directory which nobody has named, although `read --topic` uses a
-/// default server.
-#[cfg(feature = "program")]
-fn check_truncated_topic(
-    cli: &Cli,
-    matches: &ArgMatches,
-    file: Option<&ConfigFile>,
-) -> Result<(), Failure> {
-    let Command::Truncate(args) = &cli.command else { return Ok(()) };
-    let Some(topic) = &args.topic else { return Ok(()) };
-    let Some(server) = &args.server.server else { return Ok(()) };
-    let flags = settings::Settings::of(&command(), matches, file).all;
-    let is_dir_named =
-        flags.iter().any(|it| it.key == "dir" && it.source != settings::SettingSource::Default);
-    if is_dir_named || !log_dir::is_standalone(&cli.global.dir) {
-        return Ok(());
-    }
-    let dir = cli.global.dir.display();
-    let message = format!(
-        "nothing was removed: topic {topic} could be the one on the server {server}, which PROGLOG_SERVER or the \
-         configuration file names, or the one in the default directory {dir}"
-    );
-    Err(Failure::usage(message).hint(format!("add `--server {server}` or `--dir {dir}`")))
 }
 
 /// Turns an error of clap into a failure with one message and one hint, without the usage and the colors.

@@ -50,7 +50,8 @@ impl TimeOfDay {
         let moment = self.resolve(zone, timestamp(now_us), start_us.map(timestamp));
         let micros = moment.and_then(|moment| u64::try_from(moment.as_microsecond()).ok());
         let outside = || "the time of day isn't between the years 1970 and 9999".to_owned();
-        micros.map(TimePoint::InZone).ok_or_else(outside)
+        let (moment, micros) = moment.zip(micros).ok_or_else(outside)?;
+        Ok(TimePoint::local(self.time, zone, moment, micros))
     }
 
     /// The moment that is meant at `now`. Without a day, that is the first one after `start` if there is a start, and

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jiff::civil::DateTime;
+use jiff::civil::{DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 
@@ -17,6 +17,8 @@ pub(crate) enum TimePoint {
     At(u64),
     /// A time without a zone, which was taken to be in the user's, in Unix microseconds.
     InZone(u64),
+    /// Like `InZone`, in an hour that a change of the clocks repeats or skips.
+    AtClockChange(u64),
     /// The time this long before now.
     Ago(Duration),
 }
@@ -52,10 +54,22 @@ impl TimePoint {
         }
     }
 
+    /// The point for a time on the clock of a zone, which was taken to be `moment`. `micros` is that moment, too.
+    pub(super) fn local(clock: Time, zone: &TimeZone, moment: Timestamp, micros: u64) -> TimePoint {
+        let shown = zone.to_datetime(moment);
+        if shown.time() != clock || zone.to_ambiguous_timestamp(shown).is_ambiguous() {
+            TimePoint::AtClockChange(micros)
+        } else {
+            TimePoint::InZone(micros)
+        }
+    }
+
     /// Converts the time to Unix microseconds. `now_us` is the current time.
     pub(crate) fn to_micros(self, now_us: u64) -> u64 {
         match self {
-            TimePoint::At(micros) | TimePoint::InZone(micros) => micros,
+            TimePoint::At(micros)
+            | TimePoint::InZone(micros)
+            | TimePoint::AtClockChange(micros) => micros,
             TimePoint::Ago(ago) => {
                 now_us.saturating_sub(u64::try_from(ago.as_micros()).unwrap_or(u64::MAX))
             }
@@ -73,8 +87,8 @@ impl TimePoint {
 }
 
 fn in_zone(text: &str, time: DateTime, zone: &TimeZone) -> Result<TimePoint, String> {
-    let time = zone.to_timestamp(time).map_err(|_| no_time(text))?;
-    since_1970(text, time).map(TimePoint::InZone)
+    let moment = zone.to_timestamp(time).map_err(|_| no_time(text))?;
+    Ok(TimePoint::local(time.time(), zone, moment, since_1970(text, moment)?))
 }
 
 /// Returns the start of the day that was `days_ago`.

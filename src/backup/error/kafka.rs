@@ -8,7 +8,7 @@ use thiserror::Error;
 use crate::client::kafka::{KafkaError, KafkaErrorKind};
 use crate::error::StableCode;
 use crate::log::copies::backup::kafka_record::Unstorable;
-use crate::log::{CatalogError, LogName, Offset};
+use crate::log::{CatalogError, LogChoice, LogName, Offset};
 use crate::text::words::{offset_range, quoted};
 
 /// A failure of a backup of Kafka. A field `backup` is the path of the destination.
@@ -18,7 +18,7 @@ pub(crate) enum KafkaCopyError {
     Client(KafkaError),
 
     #[error("{log} is one partition, and --kafka copies only whole topics")]
-    OnePartition { log: LogName },
+    OnePartition { log: LogChoice },
 
     #[error("Kafka lists no topic to copy")]
     NoTopics,

@@ -77,15 +77,14 @@ impl<'a> SourceCluster<'a> {
         follows: bool,
         observer: &dyn Observer,
     ) -> Result<SourceCluster<'a>, BackupError> {
-        if let Some(log) =
-            options.only.iter().chain(&options.excluded).find(|it| it.partition_number() > 0)
+        if let Some(log) = options.only.iter().chain(&options.excluded).find(|it| it.is_partition())
         {
             return Err(KafkaCopyError::OnePartition { log: log.clone() }.into());
         }
 
         let cluster = client.metadata()?;
         let is_listed = |name: &LogName| cluster.topics.iter().any(|it| it.name == name.as_str());
-        for name in options.excluded.iter().filter(|name| !is_listed(name)) {
+        for name in options.excluded.iter().filter(|name| !is_listed(&name.log)) {
             observer.note(&format!("--exclude {name} matches no topic"));
         }
 
@@ -164,7 +163,7 @@ impl<'a> SourceCluster<'a> {
         if !selected.is_empty() {
             return Ok(selected);
         }
-        let Some(topic) = self.options.only.clone() else { return Ok(selected) };
+        let Some(topic) = self.options.listed().cloned() else { return Ok(selected) };
         let asked = self.client.topics(&[topic.to_string()])?;
         let error = match asked.into_iter().find_map(|topic| topic.error) {
             Some(cause) => KafkaCopyError::UnreadableTopic { topic, cause },

@@ -109,10 +109,11 @@ impl BackupPass<'_> {
         if !lost.is_empty() && self.is_new_warning(log, Warning::LossInSource) {
             self.observer.warn(&format!(
                 "log {0}: the source has lost {1}. The backup keeps what it has of them, until `proglog truncate \
-                 --before {2} --log {0}` accepts the loss in the source",
+                 --before {2} --log {3}` accepts the loss in the source",
                 log.name,
                 offset_range(&lost),
-                lost.end
+                lost.end,
+                log.name.alone()
             ));
         }
     }

@@ -98,7 +98,7 @@ impl BackupPass<'_> {
         }
         // If a log's numbers are still those of the cut, no transaction has ended since, so compaction has relied
         // only on commits that the cut has, too.
-        let now = self.source.cut(self.options.only.as_ref())?;
+        let now = self.source.cut(self.options.listed())?;
         let numbers_in = |cut: &Cut, log: &Finished| cut.entry(&log.entry).numbers.without_aborts();
         let has_changed = |log: &&Finished| numbers_in(&now, log) != numbers_in(cut, log);
         Ok(logs.iter().filter(is_beyond).find(has_changed).map(|log| &log.entry.name))

@@ -20,7 +20,7 @@ impl BackupPass<'_> {
         let complete = finished.iter().filter(|log| log.is_complete).map(|log| &log.entry.name);
         let complete = BTreeSet::from_iter(complete);
         // A run that leaves out partitions can't vouch for a copy that an earlier run has left marked.
-        let partition = self.options.only.iter().filter(|only| only.as_str() != only.topic());
+        let partition = self.options.listed().filter(|only| only.partition_number() > 0);
         let narrowed = excluded.iter().map(|log| &log.name).chain(partition);
         let narrowed = BTreeSet::from_iter(narrowed.map(|name| name.topic()));
         let created = self.created.lock().clone();

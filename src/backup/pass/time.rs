@@ -70,7 +70,7 @@ impl BackupPass<'_> {
         }
         let never_copied = excluded.iter().filter(|log| !stalled.contains(&log.name));
         as_of.excluded.extend(never_copied.map(|log| log.name.clone()));
-        as_of.only = self.options.only.clone().or(as_of.only);
+        as_of.only = self.options.listed().cloned().or(as_of.only);
         as_of.deleted.retain(|log| catalog.get(log).is_ok());
         as_of.stalled.retain(|log| self.options.selects(log));
         as_of.stalled.extend(stalled);

@@ -10,12 +10,16 @@ use crate::backup::{BackupPass, Options, Outcome, Session, Stop};
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::testing::TestSource;
-use crate::log::{CatalogReader, LogEntry, LogName, Offset};
+use crate::log::{CatalogReader, LogChoice, LogEntry, LogName, Offset};
 use crate::text::time::now_us;
 
 pub(super) fn as_of(disk: &MemoryDisk) -> AsOf {
     let reader = CatalogReader::open_on(Arc::new(disk.clone()), Path::new(BACKUP));
     reader.unwrap().as_of().unwrap_or_default()
+}
+
+fn choices(names: &[&str]) -> Vec<LogChoice> {
+    names.iter().map(|name| LogChoice::parse(name).unwrap()).collect()
 }
 
 fn names<T: FromIterator<LogName>>(names: &[&str]) -> T {
@@ -71,8 +75,8 @@ fn a_failed_log_holds_the_time_back_until_its_loss_is_accepted() {
 #[test]
 fn a_log_that_is_left_out_has_stalled_only_if_the_copy_has_it() {
     let source = TestSource::new();
-    let without_b = &Options { excluded: names(&["b"]), ..Options::default() };
-    let only_a = &Options { only: LogName::new("a").ok(), ..Options::default() };
+    let without_b = &Options { excluded: choices(&["b"]), ..Options::default() };
+    let only_a = &Options { only: LogChoice::parse("a").ok(), ..Options::default() };
 
     let narrow = back_up(&source, &MemoryDisk::new(true), without_b);
     assert!(narrow.time_us.is_some() && narrow.stalled.is_empty());
@@ -98,7 +102,7 @@ fn a_time_from_before_a_stalled_log_was_included_does_not_count() {
     let disk = MemoryDisk::new(true);
     source.append("b", 0, "damaged");
     let narrow =
-        back_up(&source, &disk, &Options { excluded: names(&["b"]), ..Options::default() });
+        back_up(&source, &disk, &Options { excluded: choices(&["b"]), ..Options::default() });
     assert!(narrow.time_us.is_some());
 
     let reader = CatalogReader::open(source.path()).unwrap();
@@ -117,8 +121,8 @@ fn the_file_keeps_its_format_and_any_damage_is_noticed() {
         time_us: Some(1_799_084_742_000_000),
         last_pass_us: Some(1_799_084_803_500_000),
         stalled: names(&["orders~1"]),
-        excluded: names(&["orders~2"]),
-        only: LogName::new("orders").ok(),
+        excluded: choices(&["orders~2"]),
+        only: LogChoice::parse("orders").ok(),
         deleted: names(&["clicks"]),
         has_stored_access: true,
         ..AsOf::default()

@@ -36,7 +36,7 @@ use crate::cli::system::rescue;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::error::StableCode;
-use crate::log::{CatalogReader, LogName, copies::backup};
+use crate::log::{CatalogReader, LogChoice, LogName, copies::backup};
 
 const DETAILS: &str = "\
 DEST becomes an ordinary directory with all logs, or only the log that --log names. The next run
@@ -90,8 +90,8 @@ pub(crate) struct BackupArgs {
 
     /// Leave this log or topic out, and its copy in DEST as it is; repeatable
     #[arg(long, env = "PROGLOG_EXCLUDE", value_name = "NAME", value_delimiter = ',')]
-    #[arg(value_parser = LogName::new)]
-    exclude: Vec<LogName>,
+    #[arg(value_parser = LogChoice::parse)]
+    exclude: Vec<LogChoice>,
 
     /// Succeed although the server's ACL hides logs, because the visible ones are all that is wanted
     ///
@@ -128,7 +128,7 @@ pub(crate) struct BackupArgs {
 
     /// The log that `--log` names, which may be the default one.
     #[arg(skip)]
-    pub(crate) only: Option<LogName>,
+    pub(crate) only: Option<LogChoice>,
 }
 
 impl BackupArgs {

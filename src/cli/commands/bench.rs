@@ -22,6 +22,7 @@ use self::report::BenchReport;
 #[cfg(feature = "program")]
 use self::server::target::{ServerBench, Service};
 use self::workload::StopFlag;
+use crate::cli::parsing::log_target::LogTarget;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::system::signals::stop_flag;
@@ -34,7 +35,8 @@ afterwards. No existing log is touched.
 With --server or --http it calls a server instead, once for each record: first from one client, with a
 tenth of the records, then from many. What is appended stays in the server's log. With several servers,
 as in --server a:8400,b:8400, the clients are spread over those that can be reached. The servers
-have to accept clients without TLS and without a login.
+have to accept clients without TLS and without a login. A variable or a configuration file alone
+doesn't make it call a server.
 
 Examples:
   proglog bench append
@@ -59,14 +61,26 @@ enum BenchCommand {
 }
 
 impl BenchArgs {
-    /// Removes the servers that environment or configuration file name, so that this machine's disk is measured.
-    pub(crate) fn forget_server(&mut self) {
-        match &mut self.command {
+    /// Removes the servers other than `target`, which environment or configuration file name.
+    pub(crate) fn choose(&mut self, target: LogTarget) {
+        let calls = match &mut self.command {
             BenchCommand::Append(args) => {
-                args.calls.server = None;
-                args.http.http = None;
+                if matches!(target, LogTarget::Directory | LogTarget::Server) {
+                    args.http.http = None;
+                }
+                &mut args.calls
             }
-            BenchCommand::Read(args) => args.calls.server = None,
+            BenchCommand::Read(args) => &mut args.calls,
+        };
+        if target == LogTarget::Directory {
+            calls.server = None;
+        }
+    }
+
+    pub(crate) const fn has_server(&self) -> bool {
+        match &self.command {
+            BenchCommand::Append(args) => args.calls.server.is_some() || args.http.http.is_some(),
+            BenchCommand::Read(args) => args.calls.server.is_some(),
         }
     }
 }

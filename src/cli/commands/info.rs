@@ -62,6 +62,8 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
     let mut directory = None;
     for (position, context) in logs.iter().enumerate() {
         let info = info(&args, context, &mut directory)?;
+        #[cfg(feature = "program")]
+        check_one_partition(&args, context)?;
         if context.is_json() {
             print_json(out, &info)?;
             continue;
@@ -73,6 +75,19 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
         note_stop(context, &context.log, info.stop);
     }
     Ok(Exit::Done)
+}
+
+/// Refuses the name of a server's topic with several partitions as that of a log.
+#[cfg(feature = "program")]
+fn check_one_partition(args: &InfoArgs, context: &Context) -> anyhow::Result<()> {
+    use crate::cli::reporting::topic_notes::SHOWS_ALL;
+
+    let (Some(log), Some(_)) = (context.bare_log(), &args.server.server) else { return Ok(()) };
+    match args.server.target(&context.root)?.check_one_partition(log, Some(SHOWS_ALL)) {
+        // A node without a leader can't describe a topic.
+        Err(failure) if args.allow_unconfirmed && failure.exit != Exit::Usage => Ok(()),
+        checked => Ok(checked?),
+    }
 }
 
 fn partitions(

@@ -134,10 +134,11 @@ fn delete(
     others.retain(|log| log.name != *name);
     if choice.is_bare() && exists && !others.is_empty() {
         let hint = format!(
-            "`proglog topics delete {name} --yes` deletes all of them, and `proglog logs delete {} --yes` only the first",
+            "`proglog topics delete {name} --yes` deletes all of them, and `proglog logs delete {} --yes` only the \
+             first",
             name.alone()
         );
-        return Err(several_partitions(name).hint(hint).into());
+        return Err(several_partitions(name, None).hint(hint).into());
     }
 
     target.delete_log(name)?;

@@ -17,8 +17,8 @@ use crate::cli::reporting::suggestions::fill_name;
 use crate::cli::reporting::{progress, recovery_notes};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{
-    Catalog, CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet, PackOptions,
-    Packed,
+    Catalog, CatalogReader, Log, LogChoice, LogConfig, LogEntry, LogError, LogName, LogSet,
+    PackOptions, Packed,
 };
 use crate::text::time::now_us;
 
@@ -34,7 +34,7 @@ whole, and a size limit then keeps fewer records.
 
 Examples:
   proglog pack --compress
-  proglog logs set prices --compact && proglog pack --log prices";
+  proglog logs set prices --compact --yes && proglog pack --log prices";
 
 /// Compress and compact the logs of a directory
 #[derive(Args, Clone, Debug)]
@@ -45,7 +45,7 @@ pub(crate) struct PackArgs {
 
     /// The log that `--log` names, which may be the default one.
     #[arg(skip)]
-    pub(crate) only: Option<LogName>,
+    pub(crate) only: Option<LogChoice>,
 }
 
 /// A log's size in bytes before and after packing, and the number of records removed.
@@ -87,8 +87,8 @@ pub(crate) fn run(
     let (default, named): (Vec<_>, Vec<_>) = chosen.partition(|log| log.name.is_default());
     if default.is_empty() && named.is_empty() {
         let hint = "add --compress, or choose a log's settings: `proglog logs set NAME --compact --compress`";
-        let name = args.only.as_ref().filter(|log| !log.is_default());
-        let hint = fill_name(hint, name.map_or("NAME", LogName::as_str));
+        let name = args.only.as_ref().filter(|only| !only.log.is_default());
+        let hint = fill_name(hint, &name.map_or("NAME".to_owned(), LogChoice::to_string));
         return Err(Failure::usage("no log is to be compressed or compacted").hint(hint).into());
     }
 

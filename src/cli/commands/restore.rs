@@ -23,7 +23,7 @@ use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::retention_notes::note_restored_retention;
 use crate::cli::system::{log_dir, rescue};
 use crate::error::StableCode;
-use crate::log::LogName;
+use crate::log::LogChoice;
 use crate::log::copies::backup::is_incomplete;
 
 const DETAILS: &str = "\
@@ -70,7 +70,7 @@ pub(crate) struct RestoreArgs {
 
     /// The log that `--log` names, which may be the default one.
     #[arg(skip)]
-    pub(crate) only: Option<LogName>,
+    pub(crate) only: Option<LogChoice>,
 
     /// The directory to restore it to, instead of --dir
     #[arg(value_name = "DIR")]

@@ -133,6 +133,9 @@ impl TopArgs {
 /// Watches until `--count` lines are printed, the reader of standard output is gone, or the user stops it.
 pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let target = args.watch_target(context);
+    if !args.is_of_directory() {
+        SampleSource::check_one_partition(&target, context, &args.auth)?;
+    }
     let mut source = SampleSource::open(&target, context, &args.auth)?;
     let first = source.sample();
     let mut view = View::new(target, context.scope.clone(), args.interval);

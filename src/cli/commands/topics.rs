@@ -151,7 +151,8 @@ fn advise(failure: Failure, topic: &LogName) -> Failure {
     let missing = || topic.partition(failure.fields.get("partition")?.as_i64()?.try_into().ok()?);
     match missing().filter(|_| failure.code == StableCode::TopicHasHole) {
         Some(log) => failure.hint(format!(
-            "`proglog topics describe {topic}` shows them, and `proglog logs create {log}` fills the hole"
+            "`proglog topics describe {topic}` shows them, and `proglog logs create {}` fills the hole",
+log.alone()
         )),
         None => failure,
     }

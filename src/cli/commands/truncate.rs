@@ -27,9 +27,8 @@ holding cursor hasn't read stay, and so do those from the oldest open transactio
 
 Without --log or --topic, it truncates only the default log.
 
-With --server it needs `admin`, and `consume` for a time. PROGLOG_SERVER and the configuration file
-count only if the directory holds no standalone log. If they name a server and the default directory
-holds a log, --topic needs --server or --dir.
+With --server it needs `admin`, and `consume` for a time. If PROGLOG_SERVER or the configuration
+file names a server, and the directory holds a standalone log, add --server or --dir.
 
 Examples:
   proglog truncate --before 100000 --dry-run

@@ -25,7 +25,7 @@ use self::table::{
 };
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::log_dir::is_log;
-use crate::log::LogName;
+use crate::log::LogChoice;
 use crate::text::offset_spec::OffsetSpec;
 
 /// The remark for a command that names a partition where only a topic was typed.
@@ -276,14 +276,14 @@ impl Guess {
         let name = match real {
             // Any word could be a record, so the topic has to exist.
             "append" if !Path::new(word).exists() => {
-                LogName::new(word.to_str()?).ok().filter(|name| is_topic(&name.topic_name()))?
+                LogChoice::parse(word.to_str()?).ok().filter(|it| is_topic(&it.log.topic_name()))?
             }
             _ if READERS.contains(&real) || ["repair", "truncate"].contains(&real) => {
                 as_log_name(word, is_topic)?
             }
             _ => return None,
         };
-        self.set(if name.partition_number() == 0 { "--topic" } else { "--log" }, word);
+        self.set(if name.is_partition() { "--log" } else { "--topic" }, word);
         self.has_found_topic = real == "append";
         self.is_safe = false;
         Some(())

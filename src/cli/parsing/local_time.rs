@@ -1,4 +1,4 @@
-//! Times without a time zone are read as local time of this machine, and a note names the zone.
+//! Times without a time zone are read as local time of this machine.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -18,13 +18,15 @@ pub(crate) fn time_point(text: &str) -> Result<TimePoint, String> {
     TimePoint::parse(text, zone)
 }
 
-/// Prints a note for each time that was read as local time.
+/// Prints a note for each local time that has no single meaning.
 pub(crate) fn note(context: &Context, times: impl IntoIterator<Item = TimePoint>) {
     for time in times {
-        if let TimePoint::InZone(micros) = time
+        if let TimePoint::AtClockChange(micros) = time
             && let Some(time) = in_full(micros)
         {
-            context.note(&format!("a time without a zone is local time: {time}"));
+            context.note(&format!(
+                "a change of the clocks repeats or skips this local time; it is taken as {time}"
+            ));
         }
     }
 }

@@ -4,7 +4,7 @@ use clap::ArgMatches;
 use clap::parser::ValueSource;
 
 use crate::cli::reporting::failure::Failure;
-use crate::log::LogName;
+use crate::log::{LogChoice, LogName};
 
 /// Flags that only apply to a directory, by their ids in clap.
 const OF_A_DIRECTORY: [&str; 5] =
@@ -74,7 +74,7 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
 /// Leaves a command either its log or its topic. The command line wins over environment and configuration file.
 pub(crate) fn choose_log_or_topic(
     matches: &ArgMatches,
-    log: &mut Option<LogName>,
+    log: &mut Option<LogChoice>,
     topic: &mut Option<LogName>,
 ) -> Result<(), Failure> {
     let Some((name, command)) = matches.subcommand().filter(|_| log.is_some() && topic.is_some())

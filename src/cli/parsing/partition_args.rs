@@ -4,7 +4,7 @@ use clap::Args;
 
 use super::typed_flags::TypedFlags;
 use crate::cli::reporting::failure::Failure;
-use crate::log::{CatalogError, LogError, LogName};
+use crate::log::{CatalogError, LogChoice, LogError, LogName};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct PartitionArgs {
@@ -19,7 +19,7 @@ impl PartitionArgs {
     pub(crate) fn narrow(
         &mut self,
         topic: &mut Option<LogName>,
-        log: &mut Option<LogName>,
+        log: &mut Option<LogChoice>,
         typed: &TypedFlags,
     ) -> Result<(), Failure> {
         if !typed.has("--partition") && (topic.is_none() || typed.has("--topic")) {
@@ -33,14 +33,14 @@ impl PartitionArgs {
             let message = format!("topic `{topic}` can't have a partition {partition}");
             return Err(Failure::usage(message));
         }
-        *log = of_partition;
+        *log = of_partition.as_ref().map(LogName::alone);
         Ok(())
     }
 }
 
-fn needs_topic(log: Option<&LogName>) -> Failure {
+fn needs_topic(log: Option<&LogChoice>) -> Failure {
     let hint = match log {
-        Some(log) => format!("use `--topic {}` in place of --log", log.topic()),
+        Some(choice) => format!("use `--topic {}` in place of --log", choice.log.topic()),
         None => "add --topic and its name".to_owned(),
     };
     Failure::usage("--partition needs a topic").hint(hint)

@@ -1,4 +1,4 @@
-//! Hints for the names that people give to partitions: `orders~0`, `orders-1`, `orders:1`, or `orders~6` of six.
+//! Hints for the names that people give to partitions: `orders-1`, `orders:1`, or `orders~6` of six.
 
 use std::ffi::OsString;
 
@@ -7,7 +7,7 @@ use clap::Command;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{counted, quoted};
 use crate::cli::target::Target;
-use crate::log::LogName;
+use crate::log::{LogChoice, LogName};
 
 /// What people write between a topic and the number of its partition.
 const SEPARATORS: [char; 8] = ['~', '-', '_', '.', ':', '/', '#', '['];
@@ -41,8 +41,9 @@ pub(crate) fn hint(
         });
     };
 
-    let fact = format!("partition {number} of topic {topic} is the log {}", log.name);
-    let command = corrected(words, name, &log.name);
+    let log = if logs.len() > 1 { log.name.alone() } else { log.name.clone().into() };
+    let fact = format!("partition {number} of topic {topic} is the log {log}");
+    let command = corrected(words, name, &log);
     Some(match command.filter(|command| root.try_get_matches_from(command).is_ok()) {
         Some(command) => {
             let command = Vec::from_iter(command.iter().skip(1).map(|word| quoted(word)));
@@ -56,7 +57,7 @@ pub(crate) fn hint(
 ///
 /// A name such as `orders-1` may well mean another topic, so a command that destroys data must not be turned against
 /// this one. Only a `~` leaves no doubt. A reset loses its `--yes`, and so only shows what it would do.
-fn corrected(words: &[OsString], name: &str, log: &LogName) -> Option<Vec<OsString>> {
+fn corrected(words: &[OsString], name: &str, choice: &LogChoice) -> Option<Vec<OsString>> {
     let has = |wanted: &str| words.iter().any(|word| word == wanted);
     if !name.contains('~') && DESTRUCTIVE.into_iter().any(has) {
         return None;
@@ -66,9 +67,10 @@ fn corrected(words: &[OsString], name: &str, log: &LogName) -> Option<Vec<OsStri
         let joined = words.iter().position(|word| *word == *format!("{flag}={name}"));
         apart.map(|at| (at, 2)).or(joined.map(|at| (at, 1)))
     })?;
+    let log = &choice.log;
     let flags = match has("groups") {
         true => format!("--topic {} --partition {}", log.topic(), log.partition_number()),
-        false => format!("--log {log}"),
+        false => format!("--log {choice}"),
     };
     let mut command = words.to_vec();
     command.splice(at..at + n_words, flags.split(' ').map(OsString::from));

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::exit::Exit;
 use super::failure::Failure;
 use super::output::quoted;
-use super::suggestions::{LOG, PlaceFlags, Scope, complete, flag};
+use super::suggestions::{PlaceFlags, Scope, complete, log_flag};
 #[cfg(feature = "program")]
 use crate::backup::KafkaCopyError;
 use crate::backup::{BackupError, Lack, SourceError};
@@ -137,8 +137,9 @@ fn hint(error: &BackupError) -> Option<String> {
         BackupError::MissingKeys { log, backup } => format!(
             "finish the copy from a source that has the whole log. To accept instead that the copy lacks some keys, and has \
              outdated values of others, run \
-             `proglog -d {} --log {log} repair --yes --accept-loss`, and then the same command without --log",
-            quoted(backup.as_os_str())
+             `proglog -d {} --log {} repair --yes --accept-loss`, and then the same command without --log",
+            quoted(backup.as_os_str()),
+            log.alone()
         ),
         BackupError::LeftUnfinished { backup, .. } => format!(
             "run the command once without --log and --exclude, or accept the copy without the records, logs and \
@@ -158,7 +159,7 @@ fn hint(error: &BackupError) -> Option<String> {
             quoted(dir.as_os_str())
         ),
         BackupError::InLog { log, cause } => {
-            complete(&hint(cause)?, &PlaceFlags::default(), &Scope::Log(log.clone()))
+            complete(&hint(cause)?, &PlaceFlags::default(), &Scope::Log(log.alone()))
         }
         BackupError::LostOutcomes { cause }
         | BackupError::OutsideOfCut { cause }
@@ -172,10 +173,7 @@ fn hint_for_lack(log: &LogName, lack: Lack, backup: &Path) -> String {
     let begin_anew = format!(
         "keep {dir}, which may have the only copy of other records, and begin a new backup in another directory"
     );
-    let repair = format!(
-        "`proglog -d {dir} repair --yes --accept-loss{}`",
-        flag(LOG, log.as_str().as_ref())
-    );
+    let repair = format!("`proglog -d {dir} repair --yes --accept-loss{}`", log_flag(log));
     match lack {
         Lack::BegunLater | Lack::StartInSource => {
             format!("{begin_anew}. To go on without those records instead, add --accept-loss once")
@@ -194,7 +192,7 @@ fn hint_for_lost_start(log: &LogName, source_start: Offset) -> String {
     format!(
         "keep your older backups, which may have the only copy of those records, and restore them from there. To give \
          them up instead, run `proglog truncate --before {source_start}{}`",
-        flag(LOG, log.as_str().as_ref())
+        log_flag(log)
     )
 }
 
@@ -231,9 +229,10 @@ fn restore_or_begin_anew(log: &LogName, backup: &Path) -> String {
 
 fn copy_anew(log: &LogName, backup: &Path) -> String {
     format!(
-        "delete the log from the backup with `proglog -d {} logs delete {log} --yes`. The next run then copies the \
+        "delete the log from the backup with `proglog -d {} logs delete {} --yes`. The next run then copies the \
          whole log again",
-        quoted(backup.as_os_str())
+        quoted(backup.as_os_str()),
+        log.alone()
     )
 }
 
@@ -265,7 +264,7 @@ fn kafka_hint(error: &KafkaCopyError) -> Option<String> {
     Some(match error {
         KafkaCopyError::Client(cause) | KafkaCopyError::UnreadableTopic { cause, .. } => cause.hint.clone()?,
         KafkaCopyError::UnselectedTopic { .. } => return None,
-        KafkaCopyError::OnePartition { log } => format!("name the topic {}", log.topic()),
+        KafkaCopyError::OnePartition { log } => format!("name the topic {}", log.log.topic()),
         KafkaCopyError::NoTopics => {
             "check --exclude, and that Kafka's ACL lets the user describe and read the topics".into()
         }
@@ -358,7 +357,7 @@ mod tests {
         let named =
             Failure::from(&BackupError::InLog { log: LogName::new("orders").unwrap(), cause });
         assert_eq!(named.message, format!("orders wasn't copied completely: {}", direct.message));
-        assert_eq!(named.hint.unwrap(), "`proglog info --log orders` shows what the log holds");
+        assert_eq!(named.hint.unwrap(), "`proglog info --log orders~0` shows what the log holds");
         assert_eq!(named.fields, direct.field("log", "orders").fields);
     }
 }

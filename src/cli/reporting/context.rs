@@ -8,7 +8,7 @@ use super::failure::Failure;
 use super::output::OutputFormat;
 use super::streams::stderr;
 use super::suggestions::{PlaceFlags, Scope, complete, without_passwords};
-use crate::log::LogName;
+use crate::log::{CatalogReader, LogChoice, LogName};
 use crate::text::printable::printable;
 
 /// The values of the global flags.
@@ -33,7 +33,33 @@ pub(crate) struct Context {
 impl Context {
     /// The context for one of the logs of a command that covers several.
     pub(crate) fn of_log(&self, log: &LogName) -> Context {
-        Context { log: log.clone(), scope: Scope::Log(log.clone()), ..self.clone() }
+        // Only a directory can be asked later whether the name needs its `~0`.
+        let is_of_server = matches!(self.place, PlaceFlags::Server(_));
+        let choice = if is_of_server { log.alone() } else { log.clone().into() };
+        Context { log: log.clone(), scope: Scope::Log(choice), ..self.clone() }
+    }
+
+    /// The log of a command that was given a name which may stand for a topic with several partitions.
+    pub(crate) fn bare_log(&self) -> Option<&LogName> {
+        match &self.scope {
+            Scope::Log(choice) if choice.is_bare() => Some(&choice.log),
+            _ => None,
+        }
+    }
+
+    /// The context's log as hints name it: with `~0` if it is the first of several partitions.
+    pub(crate) fn log_in_hints(&self) -> LogChoice {
+        let Scope::Log(choice) = &self.scope else { return self.log.clone().into() };
+        let has_several = || {
+            let catalog = CatalogReader::open(&self.root).ok()?.load().ok()?;
+            Some(catalog.topic(&choice.log).ok()?.len() > 1)
+        };
+        let is_directory = matches!(self.place, PlaceFlags::Directory(_));
+        if choice.is_bare() && is_directory && has_several() == Some(true) {
+            choice.log.alone()
+        } else {
+            choice.clone()
+        }
     }
 
     /// The context for hints that aren't about the command's own log or topic.
@@ -43,6 +69,9 @@ impl Context {
 
     /// Completes the commands in a text with this context's target.
     pub(crate) fn complete(&self, text: &str) -> String {
+        if self.bare_log().is_some() && text.contains("`proglog ") {
+            return complete(text, &self.place, &Scope::Log(self.log_in_hints()));
+        }
         complete(text, &self.place, &self.scope)
     }
 

@@ -10,7 +10,7 @@ use super::failure::Failure;
 use super::node_advice;
 use super::suggestions::fill_name;
 use crate::error::StableCode;
-use crate::log::{CatalogError, LogError};
+use crate::log::{CatalogError, LogError, LogName};
 
 /// The hint for a record that exceeds a limit which this command line can raise.
 pub(crate) const RAISE_RECORD_LIMIT: &str = "raise --max-record-bytes if it is meant to fit";
@@ -158,6 +158,7 @@ fn catalog_hint(error: &CatalogError) -> Option<String> {
              `proglog -d DIR restore URL --take-over --yes`"
         }
         CatalogError::LogMissing { name, .. } => {
+            let name = LogName::new(name).ok()?.alone();
             return Some(format!(
                 "put that directory back, restore all logs from a backup, or give the log up with `proglog logs delete \
                  {name} --yes`. If only its segments are gone, `proglog repair --log {name}` may let it continue at its \

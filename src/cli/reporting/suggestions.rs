@@ -10,7 +10,7 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use super::output::quoted;
-use crate::log::LogName;
+use crate::log::{LogChoice, LogName};
 
 pub(crate) const DIR: &str = "--dir";
 pub(crate) const SERVER: &str = "--server";
@@ -75,7 +75,7 @@ pub(crate) enum Scope {
     #[default]
     Unnamed,
     /// One log, which may be the default one.
-    Log(LogName),
+    Log(LogChoice),
     Topic(LogName),
 }
 
@@ -146,8 +146,8 @@ fn complete_command(command: &str, place: &PlaceFlags, scope: &Scope) -> String 
         _ if has(LOG) || has(TOPIC) || has("--all") || command.starts_with("backup ") => {
             String::new()
         }
-        Scope::Log(log) if accepts(LOG) => name_flag(LOG, log),
-        Scope::Topic(topic) if accepts(TOPIC) => name_flag(TOPIC, topic),
+        Scope::Log(log) if accepts(LOG) => name_flag(LOG, &log.to_string()),
+        Scope::Topic(topic) if accepts(TOPIC) => name_flag(TOPIC, topic.as_str()),
         _ => String::new(),
     };
     let place = match place {
@@ -161,9 +161,14 @@ fn complete_command(command: &str, place: &PlaceFlags, scope: &Scope) -> String 
     format!("{head}{logs}{place}{operands}")
 }
 
+/// `--log` for this log, whether or not its topic has other partitions.
+pub(crate) fn log_flag(log: &LogName) -> String {
+    name_flag(LOG, &log.alone().to_string())
+}
+
 /// Like [`flag`]. No name of a log needs quotes.
-fn name_flag(flag: &str, name: &LogName) -> String {
-    let separator = if name.as_str().starts_with('-') { '=' } else { ' ' };
+fn name_flag(flag: &str, name: &str) -> String {
+    let separator = if name.starts_with('-') { '=' } else { ' ' };
     format!(" {flag}{separator}{name}")
 }
 
@@ -184,7 +189,7 @@ mod tests {
     use super::*;
 
     fn completed(command: &str, place: &PlaceFlags) -> String {
-        let scope = Scope::Log(LogName::new("t~1").expect("a name"));
+        let scope = Scope::Log(LogChoice::parse("t~1").expect("a name"));
         let text = complete(&format!("`proglog {command}`"), place, &scope);
         assert_eq!(complete(&text, place, &scope), text, "a second layer changes nothing");
         text["`proglog ".len()..text.len() - 1].to_owned()

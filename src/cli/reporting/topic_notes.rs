@@ -4,21 +4,19 @@ use super::context::Context;
 use super::failure::Failure;
 use crate::log::{LogName, describe_hole};
 
-/// Says that a command works on partition 0 alone, and what it would do with `--topic`.
-pub(crate) fn note_one_partition(context: &Context, use_of_topic: Option<&str>) {
-    let topic = &context.log;
-    let advice = match use_of_topic {
-        Some(effect) => format!("with `--topic {topic}` in place of --log, {effect}"),
-        None => format!("`proglog read --topic {topic}` reads all"),
-    };
-    context.note(&format!("this is only partition 0 of topic {topic}; {advice}"));
-}
+/// What the commands that show a log do with `--topic`.
+pub(crate) const SHOWS_ALL: &str = "all partitions are shown";
 
-/// Refuses the name of a topic with several partitions, where a command takes one log.
-pub(crate) fn several_partitions(topic: &LogName) -> Failure {
-    Failure::usage(format!(
-        "topic {topic} has several partitions, but this command was given it as one log"
-    ))
+/// Refuses the name of a topic with several partitions, where a command takes one log. `use_of_topic` says what the
+/// command does with `--topic`, if it can take a whole topic.
+pub(crate) fn several_partitions(topic: &LogName, use_of_topic: Option<&str>) -> Failure {
+    let first = topic.alone();
+    let for_all = match use_of_topic {
+        Some(effect) => format!("with `--topic {topic}` in its place, {effect}"),
+        None => format!("`proglog topics describe {topic}` lists all"),
+    };
+    Failure::usage(format!("{topic} is a topic with several partitions, not one log"))
+        .hint(format!("`--log {first}` names its first partition; {for_all}"))
 }
 
 /// Reports the holes in the topics of these logs, with the commands that fill them.
@@ -28,6 +26,7 @@ pub(crate) fn note_holes<'a>(logs: impl IntoIterator<Item = &'a LogName>, contex
     let topics = logs.chunk_by(|one, other| one.topic() == other.topic());
     for (missing, hole) in topics.filter_map(|logs| describe_hole(logs.iter().copied())) {
         let topic = missing.topic();
+        let missing = missing.alone();
         context.note(&format!(
             "topic {topic}: {hole}; `proglog logs create {missing}` fills the hole"
         ));

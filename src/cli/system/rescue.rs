@@ -41,8 +41,9 @@ pub(crate) fn lost_keys(log: &LogName, lost: &Range<Offset>) -> Failure {
         format!("the compacted log {log} has lost {}, so keys may be missing", offset_range(lost));
     let hint = format!(
         "restore the log from a backup, or accept that those keys are lost with `proglog truncate --before {} --log \
-         {log}`",
-        lost.end
+         {}`",
+        lost.end,
+        log.alone()
     );
     Failure::new(StableCode::Damaged, message).hint(hint).field("log", log.as_str())
 }

@@ -63,7 +63,7 @@ pub(crate) fn check_end(
         "use an intact copy of the backup. To accept this one as it is, run `proglog -d {} --log {} cursors set NAME \
          end`, and the same for each other such cursor",
         quoted(dir.as_os_str()),
-        log.name
+        log.name.alone()
     );
     Err(Failure::new(StableCode::IncompleteCopy, message)
         .hint(fill_name(&hint, &cursor.name))

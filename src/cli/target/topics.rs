@@ -1,24 +1,18 @@
 //! Lists, creates, configures and deletes the topics of a target.
 
-#[cfg(feature = "program")]
-use std::time::Duration;
-
 use super::Target;
 use super::directory::Directory;
 #[cfg(feature = "program")]
 use super::logs::entry_of;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::topic_notes::several_partitions;
 #[cfg(feature = "program")]
-use crate::client::{Client, RetryConfig};
+use crate::client::{Client, ClientError};
 use crate::error::StableCode;
 use crate::log::{
     LogEntry, LogError, LogName, LogSettings, SettingsChange, TopicAction, TopicChange,
     TopicSummary,
 };
-
-/// How long a server may delay a command for the sake of a note.
-#[cfg(feature = "program")]
-const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Target {
     /// The topics that the caller may see.
@@ -81,18 +75,19 @@ impl Target {
         }
     }
 
-    /// Whether a topic has logs after partition 0, for a note. The command itself reports any failure.
-    pub(crate) fn has_further_partitions(&self, topic: &LogName) -> bool {
-        match self {
+    /// Fails with [`several_partitions`] if a topic has them, or if its server doesn't respond. The command itself
+    /// reports any other failure.
+    pub(crate) fn check_one_partition(
+        &self,
+        topic: &LogName,
+        use_of_topic: Option<&str>,
+    ) -> Result<(), Failure> {
+        let has_several = match self {
             Target::Directory(dir) => dir.logs_of_topic(topic).is_ok_and(|logs| logs.len() > 1),
             #[cfg(feature = "program")]
-            Target::Server(server) => server.block_on(async {
-                let retry = RetryConfig { total: Duration::ZERO, ..RetryConfig::default() };
-                let client = server.client.with_retry(retry);
-                let found = has_further_partitions(&client, topic);
-                tokio::time::timeout(NOTE_TIMEOUT, found).await.unwrap_or(false)
-            }),
-        }
+            Target::Server(server) => server.call(has_several_partitions(&server.client, topic))?,
+        };
+        if has_several { Err(several_partitions(topic, use_of_topic)) } else { Ok(()) }
     }
 
     /// Creates a topic. A server has its own `max_logs`.
@@ -143,16 +138,11 @@ impl Target {
     }
 }
 
-/// Asks for partition 1 first: that costs a server one log instead of all.
 #[cfg(feature = "program")]
-async fn has_further_partitions(client: &Client, topic: &LogName) -> bool {
-    let Some(second) = topic.partition(1) else { return false };
-    match client.describe_log(&second).await {
-        // There may be logs behind a hole.
-        Err(error) if error.stable_code() == StableCode::NoSuchLog => {
-            client.describe_topic(topic).await.is_ok_and(|topic| topic.logs.len() > 1)
-        }
-        described => described.is_ok(),
+async fn has_several_partitions(client: &Client, topic: &LogName) -> Result<bool, ClientError> {
+    match client.describe_topic(topic).await {
+        Err(ClientError::Refused(refusal)) if refusal.retry_after.is_none() => Ok(false),
+        described => Ok(described?.logs.len() > 1),
     }
 }
 

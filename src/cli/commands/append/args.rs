@@ -164,6 +164,10 @@ pub(crate) struct AppendArgs {
 }
 
 impl AppendArgs {
+    pub(crate) const fn rotates(&self) -> bool {
+        self.rotation.is_on()
+    }
+
     /// Rejects flags that don't go together. clap can't, since some of them may come from the environment.
     pub(super) fn check(&self, log: &LogName) -> Result<(), Failure> {
         if self.rotation.is_on() {
@@ -191,9 +195,8 @@ impl AppendArgs {
             self.topic.as_ref().filter(|_| self.expect_offset.or(self.first_offset).is_some())
         {
             let message = "--expect-offset and --first-offset are for one log: each partition has its own offsets";
-            return Err(
-                Failure::usage(message).hint(format!("name one partition, as with --log {topic}"))
-            );
+            return Err(Failure::usage(message)
+                .hint(format!("name one partition, as with --log {}", topic.alone())));
         }
         if self.topic.as_ref().is_some_and(LogName::is_default) {
             return Err(

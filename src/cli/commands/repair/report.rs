@@ -137,7 +137,7 @@ impl Summary {
         for logs in by_topic.values() {
             let scope = match logs[..] {
                 _ if !self.covers_several => context.scope.clone(),
-                [log] => Scope::Log(log.clone()),
+                [log] => Scope::Log(log.clone().into()),
                 _ => Scope::Topic(logs[0].topic_name()),
             };
             let names = named("log", &Vec::from_iter(logs.iter().map(|log| log.as_str())));

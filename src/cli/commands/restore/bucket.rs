@@ -19,7 +19,7 @@ use crate::cli::reporting::progress;
 use crate::cli::reporting::retention_notes::note_restored_retention;
 use crate::cli::system::blocking_client::runtime;
 use crate::error::StableCode;
-use crate::log::LogName;
+use crate::log::LogChoice;
 use crate::log::fs::OsFileSystem;
 use crate::text::time::{display_time, now_us};
 use crate::text::time_point::TimePoint;
@@ -57,7 +57,7 @@ impl BucketArgs {
         Ok(())
     }
 
-    fn scope(&self, only: Option<&LogName>) -> Result<Scope, Failure> {
+    fn scope(&self, only: Option<&LogChoice>) -> Result<Scope, Failure> {
         match (self.take_over, only) {
             (false, only) => Ok(only.cloned().map_or(Scope::All, Scope::Only)),
             (true, Some(_)) => {
@@ -87,7 +87,7 @@ impl BucketArgs {
     pub(super) fn restore(
         &self,
         url: &str,
-        only: Option<&LogName>,
+        only: Option<&LogChoice>,
         compresses: bool,
         accepts_loss: bool,
         context: &Context,

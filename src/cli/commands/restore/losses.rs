@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::backup::Source;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::suggestions::{LOG, flag};
+use crate::cli::reporting::suggestions::log_flag;
 use crate::cli::target::Target;
 use crate::error::StableCode;
 use crate::log::{LogEntry, Offset};
@@ -82,7 +82,7 @@ fn warn(log: &LogEntry, loss: &Loss, to: &Path) {
         text += &format!(
             ". `verify` reports its lost start until `proglog -d {} truncate --before {start}{}` accepts that",
             quoted(to.as_os_str()),
-            flag(LOG, log.name.as_str().as_ref())
+            log_flag(&log.name)
         );
     }
     tracing::warn!("{text}");

@@ -150,7 +150,10 @@ async fn scrape(server: &Server, denied: &mut Denied) -> Result<Look, Failure> {
     }
 
     match &server.scope {
-        Scope::Log(log) => Ok((sample_log(server, denied, log, &values.of_log(log)).await?, None)),
+        Scope::Log(choice) => {
+            let log = &choice.log;
+            Ok((sample_log(server, denied, log, &values.of_log(log)).await?, None))
+        }
         Scope::Topic(topic) => sample_topic(server, denied, topic, &values).await,
         Scope::Unnamed => {
             let values = values.of_all_logs();

@@ -12,6 +12,7 @@ use crate::cli::parsing::server_args::AuthArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::suggestions::Scope;
+use crate::cli::reporting::topic_notes::{SHOWS_ALL, several_partitions};
 use crate::log::LogName;
 
 /// The directory or the server that is watched.
@@ -80,6 +81,22 @@ impl SampleSource {
             }
         };
         Ok(SampleSource { interface, scope, counts: AppendCounts::default() })
+    }
+
+    /// Refuses the name of a server's topic with several partitions as that of a log. The samples report any failure.
+    pub(super) fn check_one_partition(
+        target: &WatchTarget,
+        context: &Context,
+        auth: &AuthArgs,
+    ) -> Result<(), Failure> {
+        let Some(topic) = context.bare_log() else { return Ok(()) };
+        let of_topic = Context { scope: Scope::Topic(topic.clone()), ..context.clone() };
+        match SampleSource::open(target, &of_topic, auth)?.interface.look(&of_topic.scope) {
+            Ok((_, Some(logs))) if logs.len() > 1 => {
+                Err(several_partitions(topic, Some(SHOWS_ALL)))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Takes one sample.

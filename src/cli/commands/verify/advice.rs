@@ -96,7 +96,7 @@ impl Advice {
             self.node_repair.push(format!(
                 "the node finds damage inside a segment only with its scrub or a read, so then run `proglog read \
                  --log={} --server ADDR > /dev/null` with its address",
-                of_log.log
+                of_log.log_in_hints()
             ));
         }
     }

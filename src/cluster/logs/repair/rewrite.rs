@@ -217,7 +217,8 @@ impl Rewriter {
             restore,
             truncation: format!(
                 "proglog --log {} truncate --before {} --server {server}",
-                self.log.name, missing.end
+                self.log.name.alone(),
+                missing.end
             ),
             is_compacted: self.replica().settings(&self.log.name).compact,
         }

@@ -149,7 +149,7 @@ impl fmt::Display for LogName {
 pub(crate) struct LogChoice {
     pub(crate) log: LogName,
     /// Whether the name ends with `~0`.
-    pub(crate) has_zero: bool,
+    has_zero: bool,
 }
 
 impl LogChoice {
@@ -160,9 +160,14 @@ impl LogChoice {
         }
     }
 
-    /// Whether the name may stand for a topic, since it has no number of a partition.
+    /// Whether the name has the number of a partition.
+    pub(crate) fn is_partition(&self) -> bool {
+        self.has_zero || self.log.partition_number() > 0
+    }
+
+    /// Whether the name may stand for a topic with several partitions.
     pub(crate) fn is_bare(&self) -> bool {
-        !self.has_zero && !self.log.is_default() && self.log.partition_number() == 0
+        !self.is_partition() && !self.log.is_default()
     }
 
     /// Whether `log` is the named log, or a partition of the named topic.

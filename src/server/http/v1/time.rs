@@ -54,7 +54,7 @@ pub(super) async fn parse_time(_: Context, request: Request) -> Result<Response,
     let written = |time: TimePoint| {
         let moment =
             Timestamp::from_microsecond(i64::try_from(time.to_micros(now_us)).ok()?).ok()?;
-        let is_local = matches!(time, TimePoint::InZone(_));
+        let is_local = matches!(time, TimePoint::InZone(_) | TimePoint::AtClockChange(_));
         Some(if is_local { zone.to_datetime(moment).to_string() } else { moment.to_string() })
     };
     Ok(document(&ParsedTime { since: since.and_then(written), until: until.and_then(written) })?)

@@ -43,9 +43,10 @@ pub(in crate::service) fn unavailable(reason: &str) -> LogError {
 pub(super) fn lost_start_error(log: &LogName, lost: &Range<Offset>) -> LogError {
     let reason = format!(
         "it has lost {} from its disk: restore a backup, or give them up with `proglog truncate --before {} \
-         --log {log}`",
+         --log {}`",
         offset_range(lost),
-        lost.end
+        lost.end,
+        log.alone()
     );
     LogError::BucketRejected { reason }
 }

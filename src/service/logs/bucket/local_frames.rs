@@ -214,9 +214,10 @@ pub(super) fn check_local(
     }
     let reason = format!(
         "the offsets from {} up to {} are neither on the disk nor in a pack: `proglog truncate --before {1} --log \
-         {log}` gives them up",
+         {2}` gives them up",
         copy.packed_to(),
-        survey.first_local
+        survey.first_local,
+        log.alone()
     );
     Err(LogError::BucketRejected { reason })
 }

@@ -69,7 +69,7 @@ impl From<RestoreError> for Failure {
                 Failure { hint: None, ..Failure::from(LogError::OffsetMismatch { expected, next }) }
             }
             RestoreError::LiveHole { topic, partition } => {
-                let missing = topic.partition(partition.cast_signed()).unwrap_or_default();
+                let missing = topic.partition(partition.cast_signed()).unwrap_or_default().alone();
                 let hole = CatalogError::TopicHasHole { name: topic.to_string(), partition };
                 Failure::from(LogError::from(hole))
                     .hint(format!("`proglog logs create {missing}` fills the hole"))
@@ -185,10 +185,8 @@ pub(super) fn explain_source(failure: Failure, from: &Path) -> Failure {
         }
         StableCode::TopicHasHole => {
             let topic = failure.resource.as_deref().unwrap_or("NAME");
-            let log = match failure.fields.get("partition").and_then(|number| number.as_u64()) {
-                None | Some(0) => topic.to_owned(),
-                Some(number) => format!("{topic}~{number}"),
-            };
+            let number = failure.fields.get("partition").and_then(|number| number.as_u64());
+            let log = format!("{topic}~{}", number.unwrap_or(0));
             format!("`proglog -d {dir} logs create {log}` adds the missing partition, empty")
         }
         StableCode::InUse => {

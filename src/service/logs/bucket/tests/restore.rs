@@ -54,7 +54,7 @@ async fn one_log_is_restored_as_it_was_before_its_deletion() {
     let before_us = now_us();
     scene.logs.delete(&name("a"), None).await.unwrap();
     scene.flush().await;
-    let only = || Scope::Only(name("a"));
+    let only = || Scope::Only(name("a").into());
     assert_eq!(scene.prepare(only(), None).await.unwrap_err().code(), "no_such_log");
     assert_eq!(scene.prepare(only(), Some(1)).await.unwrap_err().code(), "bucket_rejected");
     let restored = scene.restore_with(only(), Some(before_us)).await;
