@@ -36,10 +36,6 @@ const MAX_LISTED_FINDINGS: usize = 100;
 /// The reason why a file was rejected may quote it, and a node sends its problems to its peers.
 const MAX_REASON_BYTES: usize = 500;
 
-/// The warning about a server that trusts an identity provider and has no ACL. The server's name comes before it.
-pub(crate) const KEY_URL_WITHOUT_ACL: &str = "takes token keys from a URL and has no ACL, so everybody with a token \
-    for its audience may do everything. Some providers let any user choose the audience: add --acl-policy-file";
-
 /// How a server protects its clients' connections.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Safeguards {

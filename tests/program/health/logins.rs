@@ -1,16 +1,12 @@
 //! What the status says about the files and the settings that protect a server.
 
 use std::fs;
-use std::process::Command;
 
 use tempfile::TempDir;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
 
 use super::support::single_node;
 use crate::callers::write;
-use crate::cli::support::RunOutput;
-use crate::servers::{Servers, proglog, program};
+use crate::servers::{Servers, proglog};
 use crate::waiting::until;
 
 /// A node whose files are in `dir`, with the user `ann`. In all words, `@` stands for that directory.
@@ -104,39 +100,4 @@ async fn a_node_with_a_rejected_file_stays_ready_and_has_a_metric() {
     node.spoil("users", "").await;
     assert!(has_metric("proglog_reload_failed 1").await);
     assert_eq!(node.servers.get(0, "/readyz").await.map(|(status, _)| status), Some(200));
-}
-
-/// Serves a key set with the public key of RFC 8037, and returns its URL.
-async fn provider() -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("an address"));
-    let keys = r#"{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}"#;
-    let response = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{keys}", keys.len());
-    tokio::spawn(async move {
-        while let Ok((mut connection, _)) = listener.accept().await {
-            if connection.read(&mut [0; 4096]).await.is_ok_and(|n_bytes| n_bytes > 0) {
-                let _ = connection.write_all(response.as_bytes()).await;
-            }
-        }
-    });
-    url
-}
-
-#[tokio::test]
-async fn keys_from_a_url_without_an_acl_get_a_warning_that_fails_no_check() {
-    let warning = "takes token keys from a URL and has no ACL";
-    let keys = format!("--token-key {} --token-issuer a --token-audience a", provider().await);
-    for (acl, is_warned) in [("", true), ("--acl-policy-file @/policy.csv", false)] {
-        let mut node = Node::new().await;
-        write(&node.dir.path().join("policy.csv"), "p, ann, *, admin\np, ann, *, consume\n");
-        let words = node.expand(&format!("serve --check-config {keys} {acl}"));
-        let checked = Command::new(program()).args(words.split_whitespace()).output();
-        let checked = RunOutput::of(checked.expect("proglog runs"));
-        assert_eq!(checked.stderr.contains(warning), is_warned, "{}", checked.stderr);
-        checked.success();
-        node.start(&format!("{keys} {acl}"));
-        let said = node.wait_until_well("").await;
-        assert_eq!(said.contains(&format!("note: a {warning}")), is_warned, "{said}");
-        assert_eq!(node.servers.said(0).contains(warning), is_warned);
-    }
 }

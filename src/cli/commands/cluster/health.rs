@@ -3,7 +3,6 @@
 use jiff::Timestamp;
 
 use crate::cli::reporting::topic_notes::describe_restore;
-use crate::service::vitals::KEY_URL_WITHOUT_ACL;
 use crate::service::{ClusterInfo, ServerInfo, ServerRole};
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::now_us;
@@ -45,21 +44,8 @@ impl Reports {
         let restores = self.0.restores.iter().map(describe_restore);
         let expiries = cluster.servers.iter().flat_map(|server| self.notes_of_expiry(server));
         let safeguards = self.notes_of_safeguards(cluster);
-        let open = cluster.servers.iter().filter_map(|server| self.note_of_missing_acl(server));
         let learners = self.notes_of_learners(cluster);
-        repairs
-            .chain(expiries)
-            .chain(learners)
-            .chain(safeguards)
-            .chain(open)
-            .chain(restores)
-            .collect()
-    }
-
-    fn note_of_missing_acl(&self, server: &ServerInfo) -> Option<String> {
-        let report = self.of(server)?;
-        (report.has_key_url && !report.has_acl)
-            .then(|| format!("{} {KEY_URL_WITHOUT_ACL}", server.name))
+        repairs.chain(expiries).chain(learners).chain(safeguards).chain(restores).collect()
     }
 
     /// Names the learners that stay without a vote until somebody promotes them, as the nodes of a restored cluster do.

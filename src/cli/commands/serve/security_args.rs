@@ -21,7 +21,7 @@ use crate::security::{
     TokenConfig, Users, Verifier,
 };
 use crate::server::Protection;
-use crate::service::vitals::{KEY_URL_WITHOUT_ACL, Safeguards};
+use crate::service::vitals::Safeguards;
 
 /// TLS, authentication and authorization.
 #[derive(Args, Clone, Debug)]
@@ -63,6 +63,12 @@ pub(super) struct SecurityArgs {
     #[arg(long, env = "PROGLOG_TOKEN_SUBJECT_CLAIM", value_name = "CLAIM")]
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     token_subject_claim: Option<String>,
+
+    /// Use a URL in --token-key without an ACL, so that every valid token may do everything
+    ///
+    /// Some providers, such as Kubernetes, Google and GitHub, give any of their users a token for any audience.
+    #[arg(long, env = "PROGLOG_ADMIT_ANY_TOKEN", value_parser = BoolishValueParser::new())]
+    admit_any_token: bool,
 
     /// The ACL policy: one rule per line, such as `p, root, *, produce`
     #[arg(long, env = "PROGLOG_ACL_POLICY_FILE", value_name = "FILE")]
@@ -207,9 +213,6 @@ impl SecurityArgs {
                 Users::open(path).map_err(|error| unusable(StableCode::Users, &error))?,
             );
         }
-        if self.has_key_url() && !self.safeguards().has_acl {
-            tracing::warn!("this server {KEY_URL_WITHOUT_ACL}");
-        }
         Ok(Protection { tls: self.tls()?.map(Arc::new), guard: Some(Arc::new(guard)) })
     }
 
@@ -254,6 +257,13 @@ impl SecurityArgs {
                            provider signs the tokens for other services with the same keys";
             let hint = "give the `iss` and the `aud` that `proglog token inspect` shows for a client's token; \
                         if that has no `aud`, give --acl-policy-file";
+            return Err(Failure::usage(message).hint(hint));
+        }
+        if !has_acl && !self.admit_any_token {
+            let message = "a URL in --token-key needs an ACL, because some providers give any of their users a token \
+                           for any audience";
+            let hint = "add --acl-policy-file; or add --admit-any-token if everybody who gets a token for this \
+                        audience may do everything";
             return Err(Failure::usage(message).hint(hint));
         }
         Ok(keys)
@@ -342,19 +352,21 @@ mod tests {
     }
 
     #[test]
-    fn a_url_of_keys_needs_an_issuer_and_either_an_audience_or_an_acl() {
+    fn a_url_of_keys_needs_an_issuer_and_either_an_acl_or_an_audience_and_consent() {
         let policy = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&policy, "p, root, *, admin\n").expect("written");
         let acl = format!("--acl-policy-file {}", policy.path().display());
         let load =
             |more: &str| parse(&format!("--token-key http://127.0.0.1:1 {more}")).load(false);
-        for half in ["--token-issuer a", "--token-audience a", acl.as_str()] {
+        for half in ["--token-issuer a --admit-any-token", "--token-audience a", acl.as_str()] {
             let failure = load(half).expect_err(half);
             assert!(
                 failure.message.contains("needs --token-issuer, and --token-audience or an ACL")
             );
         }
-        assert!(load("--token-issuer a --token-audience a").is_ok());
+        let failure = load("--token-issuer a --token-audience a").expect_err("no ACL");
+        assert!(failure.hint.is_some_and(|hint| hint.contains("--admit-any-token")));
+        assert!(load("--token-issuer a --token-audience a --admit-any-token").is_ok());
         assert!(load(&format!("--token-issuer a {acl}")).is_ok());
     }
 
