@@ -100,6 +100,11 @@ pub struct Protection {
 }
 
 impl Protection {
+    /// Whether callers have to authenticate.
+    pub(crate) fn demands_identity(&self) -> bool {
+        self.guard.as_deref().is_some_and(Guard::demands_identity)
+    }
+
     /// The identity providers whose keys verify tokens.
     pub(crate) fn providers(&self) -> &[Arc<ProviderKeys>] {
         self.guard.as_deref().map(Guard::providers).unwrap_or_default()

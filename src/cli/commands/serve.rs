@@ -117,7 +117,9 @@ fn start(
     }
     let peer_address = node.as_ref().map(ClusterNode::peer_address).transpose()?;
     let peers = node.as_ref().zip(peer_address.as_ref());
-    let peers = peers.map(|(node, address)| node.look_up(address, args.insecure)).transpose()?;
+    let has_logins = config.protection.demands_identity();
+    let peers = peers.map(|(node, address)| node.look_up(address, args.insecure, has_logins));
+    let peers = peers.transpose()?;
 
     let parts = unused_flags::Parts {
         has_bucket: bucket.is_some(),
@@ -356,11 +358,6 @@ impl Opening<'_> {
                 let config = NodeConfig { progress, watermarks: disk.watermarks, ..config };
                 if let Some(tls) = &config.tls {
                     metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
-                } else if args.security.stored_access {
-                    tracing::warn!(
-                        "whoever reaches the peer port can read and change the stored rules and users, with their \
-                         verifiers: give the nodes --peer-tls-cert"
-                    );
                 }
                 let mut limits = NodeLimits::of(&limits, args.logs.wal_bytes);
                 limits.has_stored_access = args.security.stored_access;
@@ -406,10 +403,7 @@ async fn close(log: Option<&Opened>, tasks: Tasks) -> Result<(), Failure> {
 
 /// Turns core dumps off if the process has keys in its memory.
 fn keep_out_of_core_dumps(protection: &Protection, has_bucket: bool) {
-    let guard = protection.guard.as_ref();
-    let has_secrets = has_bucket
-        || protection.tls.is_some()
-        || guard.is_some_and(|guard| guard.demands_identity());
+    let has_secrets = has_bucket || protection.tls.is_some() || protection.demands_identity();
     if !has_secrets {
         return;
     }

@@ -70,6 +70,27 @@ fn consent_may_come_from_a_variable_as_in_a_service_container() {
 }
 
 #[test]
+fn on_a_server_with_logins_peers_without_tls_need_a_consent_of_their_own() {
+    let place = Place::new();
+    place.write("users", "", 0o600);
+    let node =
+        "serve --check-config --node-name a --initial-nodes a=a:1,b=b:1 --peer-addr 0.0.0.0:1";
+    for (flags, missing) in [
+        ("--vote", Some("--insecure")),
+        ("--insecure", None),
+        ("--users-file users --insecure", Some("--insecure-peers")),
+        ("--users-file users --insecure-peers", None),
+    ] {
+        let checked = place.run(&format!("{node} {flags}"));
+        assert_eq!(checked.exit, Some(missing.map_or(0, |_| 2)), "{flags}: {}", checked.stderr);
+        let hint = missing.map(|flag| format!("hint: add {flag} if"));
+        assert!(hint.is_none_or(|hint| checked.stderr.contains(&hint)), "{}", checked.stderr);
+    }
+    let for_clients = rejection(&place, "--users-file users --insecure-peers");
+    assert!(for_clients.contains("encryption or authentication is missing"), "{for_clients}");
+}
+
+#[test]
 fn health_and_metrics_may_be_seen_by_others_with_a_warning() {
     let place = Place::new();
     let serving = place.serve_with("--health-addr 0.0.0.0:0");

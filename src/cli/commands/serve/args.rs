@@ -81,6 +81,8 @@ pub(crate) struct ServeArgs {
     pub(super) listen: ListenArgs,
 
     /// Listen on addresses that other machines can reach, even without encryption or authentication
+    ///
+    /// On a server with logins, this doesn't cover the peer port, which has --insecure-peers.
     #[arg(long, env = "PROGLOG_INSECURE", value_parser = BoolishValueParser::new())]
     pub(super) insecure: bool,
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::BoolishValueParser;
 use tokio::net::TcpListener;
 
 use super::address::ListenAddress;
@@ -76,6 +77,12 @@ pub(super) struct ClusterArgs {
     /// The CAs that sign the certificates of the cluster's nodes, and no others (PEM)
     #[arg(long, env = "PROGLOG_PEER_TLS_CA", value_name = "FILE")]
     peer_tls_ca: Option<PathBuf>,
+
+    /// Let other machines reach the peer port without TLS, although the server has logins
+    ///
+    /// Logins and ACLs don't apply to that port, so something else has to protect it, such as a service mesh.
+    #[arg(long, env = "PROGLOG_INSECURE_PEERS", value_parser = BoolishValueParser::new())]
+    insecure_peers: bool,
 
     /// Elect a new leader after this long without a heartbeat; use at least five times the round trip between nodes,
     /// and expect a failover to take up to twice this time
@@ -236,16 +243,22 @@ impl ClusterNode<'_> {
         parsed.map_err(Failure::usage)
     }
 
-    /// The port for peers may be reached from other machines if it is encrypted, or with `--insecure`.
+    /// Other machines may reach the port for peers if it is encrypted, or with consent. On a server with logins,
+    /// `--insecure` is no such consent, since it may be meant for one listener whose clients the ACL restricts.
     pub(super) fn look_up<'a>(
         &self,
         address: &'a ListenAddress,
         is_insecure: bool,
+        has_logins: bool,
     ) -> Result<Interface<'a>, Failure> {
-        let exposure = match (self.tls.is_some(), is_insecure) {
-            (true, _) => Exposure::Protected,
-            (false, true) => Exposure::Insecure,
-            (false, false) => Exposure::PrivatePeers,
+        let exposure = if self.tls.is_some() {
+            Exposure::Protected
+        } else if self.args.insecure_peers || (is_insecure && !has_logins) {
+            Exposure::Insecure
+        } else {
+            Exposure::PrivatePeers {
+                consent: if has_logins { "--insecure-peers" } else { "--insecure" },
+            }
         };
         Interface::new("--peer-addr", address, exposure)
     }

@@ -21,11 +21,12 @@ pub(crate) const CANNOT_LISTEN: &str = "can't listen on";
 pub(super) enum Exposure {
     /// Only addresses that no other machine can reach.
     Private,
-    /// Only addresses that no other machine can reach, since peer traffic there is unencrypted.
-    PrivatePeers,
+    /// Only addresses that no other machine can reach, since peer traffic there is unencrypted. The flag `consent`
+    /// would allow the others.
+    PrivatePeers { consent: &'static str },
     /// Any address: connections are encrypted, and clients have to authenticate.
     Protected,
-    /// Any address, because of `--insecure`.
+    /// Any address, because of `--insecure` or `--insecure-peers`.
     Insecure,
     /// Any address: the interface shows health and metrics to everybody, and no records.
     OnlyHealth,
@@ -127,14 +128,15 @@ fn allow_public(flag: &str, name: &ListenAddress, exposure: Exposure) -> Result<
             "{name} can be reached from other machines; anyone there can see this server's health and metrics \
              without authentication, but no records"
         ),
-        Exposure::PrivatePeers => {
+        Exposure::PrivatePeers { consent } => {
             let message = format!(
                 "{name} can be reached from other machines, and anyone there could read, append and remove nodes: \
                  encryption between the nodes is missing"
             );
-            return Err(Failure::usage(message).hint(
-                "add --peer-tls-cert, --peer-tls-key and --peer-tls-ca; or use --insecure if the network is trusted",
-            ));
+            return Err(Failure::usage(message).hint(format!(
+                "add {consent} if the network is trusted; or add --peer-tls-cert, --peer-tls-key and --peer-tls-ca, \
+                 for which a running cluster has to stop all its nodes at once"
+            )));
         }
         Exposure::Private => {
             let message = format!(

@@ -18,6 +18,7 @@ const OF_CLUSTER: &[&str] = &[
     "--wal-bytes",
     "--peer-tls-key",
     "--peer-tls-ca",
+    "--insecure-peers",
     "--no-repair",
 ];
 const OF_KAFKA: &[&str] = &[
