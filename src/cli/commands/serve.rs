@@ -11,6 +11,7 @@ mod check_config;
 mod cluster_args;
 mod disk_args;
 mod embedding;
+mod file_modes;
 mod http_origin;
 mod interface;
 mod kafka_args;
@@ -135,6 +136,7 @@ fn start(
     log_dir::check_complete(&context.dir)?;
     unfinished_copy::check_all(&context.dir)?;
     copy_time::check_promoted(&context.dir)?;
+    file_modes::close_new(&args);
 
     let notifier = if embedding.is_some() { Notifier::default() } else { Notifier::from_env() };
     let n_waiting =
@@ -215,8 +217,9 @@ async fn serve(
     let mut tasks = Tasks::default();
     let start = async {
         let opened = open.insert(opener.run().await?);
+        file_modes::close_existing(args, &context.dir).await;
         tasks.start(opened.logs().clone(), args, &metrics, scrub)?;
-        use_stored_access(&logs.vitals, opened, context);
+        use_stored_access(&logs.vitals, opened);
         opened.offer(&logs);
         addresses.publish(&context.dir, args.security.has_tls_or_logins());
         notifier.status(&addresses);
@@ -250,10 +253,9 @@ async fn serve(
 }
 
 /// Lets the guard use the stored rules and users, if the server has `--stored-access`.
-fn use_stored_access(vitals: &Vitals, opened: &Opened, context: &Context) {
+fn use_stored_access(vitals: &Vitals, opened: &Opened) {
     if let Some(trust) = vitals.guard.as_ref().and_then(|guard| guard.access_trust()) {
         opened.logs().connect_access(trust);
-        security_args::warn_if_world_readable(&context.dir);
     } else if opened.logs().has_stored_access() {
         tracing::warn!(
             "the directory has stored ACL rules or users, which this server ignores; to use them, start it with \

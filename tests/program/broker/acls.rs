@@ -1,7 +1,7 @@
 //! Kafka's APIs for stored rules, the conditions of the first change, and the places where no credential may appear.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
@@ -314,7 +314,7 @@ fn a_change_is_durable_audited_and_counted_and_its_repetition_writes_nothing() {
 }
 
 #[test]
-fn the_server_names_a_hidden_user_and_an_open_directory() {
+fn the_server_names_a_hidden_user() {
     let files = tempfile::tempdir().expect("a directory");
     let password = write_private(&files, "password", "a password");
     let users = files.path().join("users").display().to_string();
@@ -324,14 +324,7 @@ fn the_server_names_a_hidden_user_and_an_open_directory() {
     let mut server = standalone(&[]);
     store_user(root(&server, 0), "ann");
     server.servers.flags[0].extend(["--users-file".to_owned(), users.clone()]);
-    for (mode, n_new_warnings) in [(0o750, 0), (0o755, 1)] {
-        let n_warnings = |server: &Guarded| server.servers.said(0).matches("chmod o-rwx").count();
-        let n_before = n_warnings(&server);
-        let permissions = fs::Permissions::from_mode(mode);
-        fs::set_permissions(server.servers.log_dir(0), permissions).expect("changed");
-        restart(&mut server, 0, Signal::TERM);
-        assert_eq!(n_warnings(&server), n_before + n_new_warnings, "{mode:o}");
-    }
+    restart(&mut server, 0, Signal::TERM);
     let info = command(&server, "info").unwrap_or_else(|said| said);
     assert!(info.contains("hides the stored users of the same names (ann)"), "{info}");
 }

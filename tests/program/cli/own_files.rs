@@ -2,8 +2,10 @@
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+
+use rustix::process::Signal;
 
 use crate::cli::support::{Place, RunOutput};
 
@@ -121,6 +123,47 @@ fn new_files_are_as_private_as_the_stores() {
     for dir in ["../node/raft", "../log.quarantine", "../log.quarantine/1"] {
         assert_eq!(mode(&log.join(dir)), 0o700, "{dir}");
     }
+}
+
+/// A file, or a folder with all in it. Links are followed.
+fn tree(path: &Path) -> Vec<PathBuf> {
+    let entries = path.read_dir().into_iter().flatten();
+    let below = entries.flat_map(|entry| tree(&entry.expect("an entry").path()));
+    below.chain([path.to_owned()]).collect()
+}
+
+#[test]
+fn a_server_with_logins_keeps_other_users_out_of_its_own_files() {
+    let place = log_of_one_record();
+    let log = place.log();
+    place.run("topics create orders").success();
+    place.write("users", "", 0o600);
+    fs::rename(log.join("logs"), log.with_file_name("volume")).expect("moved");
+    symlink("../volume", log.join("logs")).expect("linked");
+    let foreign = [log.join("notes.txt"), log.join("logs/notes.txt")];
+    for path in &foreign {
+        fs::write(path, "").expect("written");
+    }
+    for path in tree(&log) {
+        fs::set_permissions(path, Permissions::from_mode(0o775)).expect("set");
+    }
+    let open_after = |flags: &str| {
+        let (code, said) = place.serve_with(flags).stop(Signal::TERM);
+        assert_eq!(code, Some(0), "{said}");
+        let mut open = tree(&log);
+        open.retain(|path| mode(path) & 0o007 != 0);
+        open.sort();
+        open
+    };
+
+    for flags in ["--no-console", "--users-file users --keep-file-modes"] {
+        assert!(open_after(flags).contains(&log.join("0.store")), "{flags}");
+    }
+    assert_eq!(open_after("--users-file users"), [&*log, &*foreign[1], &*foreign[0]]);
+    assert_eq!([mode(&log.join("0.store")), mode(&log.join("logs"))], [0o770; 2]);
+
+    fs::remove_file(&foreign[0]).expect("removed");
+    assert_eq!(open_after("--users-file users"), [&*foreign[1]]);
 }
 
 #[test]

@@ -1,8 +1,6 @@
 //! Flags for TLS, authentication and authorization, and the files that they name.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
@@ -12,7 +10,6 @@ use super::http_origin::parse_origin;
 use super::interface::Exposure;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::quoted;
 use crate::client::identity_provider::{as_url, keys_at};
 use crate::error::StableCode;
 use crate::security::tls::{IdentityFiles, ServerTls, TlsFiles};
@@ -88,6 +85,11 @@ pub(super) struct SecurityArgs {
     #[arg(help_heading = "Access control")]
     pub(super) stored_access: bool,
 
+    /// Leave the modes of the log's files to the umask; otherwise a server with logins keeps other users out of them
+    #[arg(long, env = "PROGLOG_KEEP_FILE_MODES", value_parser = BoolishValueParser::new())]
+    #[arg(help_heading = "Access control")]
+    keep_file_modes: bool,
+
     /// The name of the default log in the policy; no named log may have it
     #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
     #[arg(help_heading = "Access control")]
@@ -133,6 +135,11 @@ impl SecurityArgs {
             has_acl: self.acl_policy_file.is_some(),
             has_key_url: self.has_key_url(),
         }
+    }
+
+    /// Whether the machine's other users are kept out of the log's files, where they would need no login.
+    pub(super) fn has_private_files(&self) -> bool {
+        self.knows_callers() && !self.keep_file_modes
     }
 
     fn has_key_url(&self) -> bool {
@@ -280,18 +287,6 @@ impl SecurityArgs {
         AccessList::open_within(config, limits)
             .map(Some)
             .map_err(|error| unusable(StableCode::Acl, &error))
-    }
-}
-
-/// Warns if every user of the machine can reach the files with the stored credentials.
-pub(super) fn warn_if_world_readable(dir: &Path) {
-    const OF_OTHERS: u32 = 0o005;
-    if fs::metadata(dir).is_ok_and(|metadata| metadata.mode() & OF_OTHERS != 0) {
-        tracing::warn!(
-            "other users of this machine can read the data directory, and guess the passwords of stored users \
-             from it: run `chmod o-rwx {}`",
-            quoted(dir.as_os_str())
-        );
     }
 }
 

@@ -25,7 +25,7 @@ pub(in crate::log) const QUARANTINE_DIR: &str = "quarantine";
 pub(in crate::log) const LOGS_DIR: &str = "logs";
 
 /// The folder with the WAL of a cluster node.
-const WAL_DIR: &str = "wal";
+pub(in crate::log) const WAL_DIR: &str = "wal";
 
 /// An empty file that exists while a backup or a restore into this directory is unfinished. In the folder of a named
 /// log, it concerns the first copy of that log's topic. During a promotion, it holds the plan.

@@ -12,6 +12,7 @@ mod write_behind;
 
 pub use interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
 pub use os::OsFileSystem;
+pub(in crate::log) use ownership::close_to_others;
 pub(in crate::log) use whole::{copy, read_full, reserve, write_full, write_zeros};
 
 pub use super::mmap::Mapping;

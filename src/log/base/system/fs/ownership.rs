@@ -5,10 +5,11 @@
 
 use std::io::{self, ErrorKind};
 use std::os::fd::{AsFd, OwnedFd};
+use std::path::Path;
 
 use rustix::fs::{
     AtFlags, Dir, FileType, Gid, Mode, OFlags, RawMode, Stat, Uid, fchmod, fchown, fstat, mkdirat,
-    openat, statat, unlinkat,
+    openat, stat, statat, unlinkat,
 };
 use rustix::process::geteuid;
 
@@ -92,6 +93,15 @@ impl Ownership {
         let give_away = || fchown(new, Some(Uid::from_raw(self.user)), None).is_ok();
         Ok(created.st_uid == self.user || (geteuid().is_root() && give_away()))
     }
+}
+
+/// Takes all permissions on a file or a directory away from the users outside of its group.
+pub(in crate::log) fn close_to_others(path: &Path) -> io::Result<()> {
+    if stat(path)?.st_mode & 0o007 == 0 {
+        return Ok(());
+    }
+    let file = Place::of(path)?.open(OFlags::RDONLY | OFlags::NONBLOCK)?;
+    Ok(fchmod(&file, Mode::from_raw_mode(fstat(&file)?.st_mode & 0o7770))?)
 }
 
 /// The first store that the system lists, so that the cost doesn't grow with the number of segments.
