@@ -77,8 +77,8 @@ pub struct ServerConfig {
     /// How far ahead of the server's clock the timestamp of a client's record may be. Default 1 hour.
     pub max_timestamp_ahead: Duration,
     /// Host names that HTTP clients may use for the server, in addition to addresses, `localhost` and
-    /// [`ServerConfig::http_host`]. They are checked only if the server listens on a loopback address and demands no
-    /// credentials. Web pages from these hosts may send requests, and see the responses.
+    /// [`ServerConfig::http_host`]. They are checked only if the server demands no credentials, and none of them is
+    /// `*`. Web pages from these hosts may send requests, and see the responses.
     ///
     /// An entry with a scheme, such as `https://app.example.com`, is no name of the server but the origin of other web
     /// pages that may do the same (CORS), as a browser writes it in `Origin`. Default none.
@@ -86,6 +86,9 @@ pub struct ServerConfig {
     /// The host name or address that HTTP was configured to listen on. It counts as the server's own name. Default
     /// empty.
     pub http_host: String,
+    /// The addresses that the server advertises for any protocol, as `HOST:PORT`. Their hosts count as its own names,
+    /// unless HTTP listens on a loopback address. Default none.
+    pub advertised: Vec<String>,
     /// Longest record, in bytes: value, key and headers together. The limit on gRPC messages follows from it.
     pub max_record_bytes: u64,
 }
@@ -147,6 +150,7 @@ impl ServerConfig {
             max_timestamp_ahead: DEFAULT_TIMESTAMP_AHEAD,
             http_names: Vec::new(),
             http_host: String::new(),
+            advertised: Vec::new(),
             keep_alive_interval: Duration::from_secs(30),
             keep_alive_timeout: Duration::from_secs(20),
             grace: Duration::from_secs(10),

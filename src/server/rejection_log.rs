@@ -83,6 +83,17 @@ impl RejectionLog {
         );
     }
 
+    /// Warns of a request for an unknown host name, which may be one that the operator has yet to list.
+    pub(super) fn warn_of_host(&self, client: Option<ClientAddress>, host: &str) {
+        let Some(n_suppressed) = self.admit("host") else { return };
+        tracing::warn!(
+            client = client.map(|client| tracing::field::display(client.0)),
+            host = shortened(host),
+            suppressed = (n_suppressed > 0).then_some(n_suppressed),
+            "a request for an unknown host is rejected; if that name is this server's, add it with --http-name"
+        );
+    }
+
     /// Warns of a connection that is closed because its client has broken a rule.
     pub(super) fn warn_of_connection(&self, client: SocketAddr, client_id: &str, reason: &str) {
         let Some(n_suppressed) = self.admit("connection") else { return };

@@ -121,6 +121,9 @@ fn start(
     let has_logins = config.protection.demands_identity();
     let peers = peers.map(|(node, address)| node.look_up(address, args.insecure, has_logins));
     let peers = peers.transpose()?;
+    let for_clients = args.listen.advertised_by_flags().chain(args.kafka.advertised_by_flags());
+    let for_peers = node.as_ref().and_then(ClusterNode::advertised);
+    config.advertised = for_clients.chain(for_peers).cloned().collect();
 
     let parts = unused_flags::Parts {
         has_bucket: bucket.is_some(),
@@ -201,10 +204,8 @@ async fn serve(
     let opening = Opening { args, context, ports: &ports, metrics: &metrics, progress: &progress };
     let opener = opening.opener(disk, node, bucket, vitals);
 
-    let probes = ports.probes.map(|listener| {
-        let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
-        ProbePort::start(server(config), listener, shutdown.clone())
-    });
+    let probes =
+        ports.probes.map(|it| ProbePort::start(server(config.clone()), it, shutdown.clone()));
     let kafka = args.kafka.to_config(ports.kafka, args.topic_defaults());
     let has_kafka = kafka.is_some();
     let server = args.listen.advertise(server(config).with_kafka(kafka), ports.external_grpc);

@@ -12,6 +12,27 @@ use hyper::http::uri::{Authority, Uri};
 
 use super::request_error::RequestError;
 use crate::server::ServerConfig;
+use crate::server::addresses::reachable;
+
+/// Among [`ServerConfig::http_names`], this turns the check of `Host` off.
+const ANY_HOST: &str = "*";
+
+/// The domains in which nobody can register a public name.
+const PRIVATE_DOMAINS: [&str; 3] = ["svc", "local", "internal"];
+
+/// The paths of health checks and metrics. Load balancers and scrapers send any name that they know the server by.
+const PROBE_PATHS: [&str; 4] = ["/livez", "/startupz", "/readyz", "/metrics"];
+
+/// The names that requests may have in `Host`.
+#[derive(Clone, Debug)]
+enum Hosts {
+    /// A foreign page has no credentials, or the check is off.
+    Any,
+    /// Addresses, `localhost` and the configured names.
+    Loopback,
+    /// Also the server's own and advertised names, which are these, and all names that no public site can have.
+    Network(Vec<String>),
+}
 
 /// The host names of this server, and the pages that may use it.
 #[derive(Clone, Debug)]
@@ -25,26 +46,35 @@ pub(super) struct Origins {
     /// Whether the server uses TLS. Pages that were loaded without TLS are then rejected unless they are in `pages`,
     /// since anybody on the network could have changed them.
     is_secure: bool,
-    /// Whether requests have to name the server in `Host`: it listens on a loopback address, and demands no
-    /// credentials.
-    needs_name: bool,
+    hosts: Hosts,
 }
 
 impl Origins {
     /// Creates the checks for a listener at `address`.
     pub(super) fn new(config: &ServerConfig, address: Option<SocketAddr>) -> Origins {
-        let guard = config.protection.guard.as_ref();
-        let is_open = !guard.is_some_and(|guard| guard.demands_identity());
-        let is_private = address.is_some_and(|address| address.ip().to_canonical().is_loopback());
-        let entries = config.http_names.iter().cloned();
+        let is_off = config.http_names.iter().any(|name| name == ANY_HOST);
+        let hosts = if is_off || config.protection.demands_identity() {
+            Hosts::Any
+        } else if address.is_some_and(|address| address.ip().to_canonical().is_loopback()) {
+            Hosts::Loopback
+        } else {
+            let own = config.advertised.iter().cloned().chain(address.map(reachable));
+            Hosts::Network(own.map(|address| without_port(&address).to_owned()).collect())
+        };
+        let entries = config.http_names.iter().filter(|name| *name != ANY_HOST).cloned();
         let (pages, names) = entries.partition(|entry| entry.contains("://"));
         Origins {
             names,
             pages,
             host: config.http_host.clone(),
             is_secure: config.protection.tls.is_some(),
-            needs_name: is_open && is_private,
+            hosts,
         }
+    }
+
+    /// The same checks without that of `Host`.
+    pub(super) fn for_any_host(self) -> Origins {
+        Origins { hosts: Hosts::Any, ..self }
     }
 
     /// Rejects cross-site requests.
@@ -52,9 +82,10 @@ impl Origins {
         let host = || request.headers().get(HOST).map(HeaderValue::as_bytes);
         let target = request.uri().authority().map(|it| it.as_str().as_bytes()).or_else(host);
         // Browsers always name the host. A client that doesn't is no browser.
-        if self.needs_name
+        if !matches!(self.hosts, Hosts::Any)
             && let Some(target) = target
             && !str::from_utf8(target).is_ok_and(|target| self.is_own_host(without_port(target)))
+            && !PROBE_PATHS.contains(&request.uri().path())
         {
             return Err(RequestError::ForeignHost { host: text(target) });
         }
@@ -114,7 +145,16 @@ impl Origins {
 
     fn is_own_host(&self, host: &str) -> bool {
         let is_listener = !host.is_empty() && self.host.eq_ignore_ascii_case(host);
-        is_listener || is_localhost_or_an_address(host) || self.names(host)
+        if is_listener || is_localhost_or_an_address(host) || self.names(host) {
+            return true;
+        }
+        let Hosts::Network(own) = &self.hosts else { return false };
+        // A fully qualified name may end with a dot.
+        let host = host.strip_suffix('.').unwrap_or(host);
+        let is_private =
+            |domain: &str| PRIVATE_DOMAINS.iter().any(|it| it.eq_ignore_ascii_case(domain));
+        host.rsplit_once('.').is_none_or(|(_, domain)| is_private(domain))
+            || own.iter().any(|name| name.trim_end_matches('.').eq_ignore_ascii_case(host))
     }
 
     fn names(&self, host: &str) -> bool {
@@ -145,7 +185,9 @@ mod tests {
     fn origins(address: &str) -> Origins {
         let http_names = vec!["log.example".to_owned(), "localhost".to_owned()];
         let http_host = "myhost".to_owned();
-        let config = ServerConfig { http_names, http_host, ..ServerConfig::for_records_of(1) };
+        let advertised = vec!["log.other:8400".to_owned()];
+        let config =
+            ServerConfig { http_names, http_host, advertised, ..ServerConfig::for_records_of(1) };
         Origins::new(&config, Some(address.parse().expect("an address")))
     }
 
@@ -195,7 +237,30 @@ mod tests {
             let rejected = check(LOOPBACK, host, None).expect_err(host);
             assert!(matches!(rejected, RequestError::ForeignHost { .. }), "{rejected}");
             check("[::1]:8080", host, None).expect_err(host);
+        }
+    }
+
+    #[test]
+    fn on_other_addresses_the_server_also_knows_its_own_and_private_names() {
+        for host in [
+            "LOG.other:8080",
+            "proglog:8080",
+            "proglog.shop.svc",
+            "proglog.shop.svc.cluster.local.:8080",
+            "host.docker.INTERNAL",
+        ] {
             check(PUBLIC, host, None).expect(host);
+            check(LOOPBACK, host, None).expect_err(host);
+        }
+        check(PUBLIC, &reachable(PUBLIC.parse().expect("an address")), None).expect("its own name");
+        for host in [
+            "evil.example:8080",
+            "evil.example.",
+            "a.svc.evil.example",
+            "evil.nonlocal",
+            "a.log.other",
+        ] {
+            check(PUBLIC, host, None).expect_err(host);
         }
     }
 

@@ -199,7 +199,11 @@ fn admit(
     request: &Request,
     client: &Client,
 ) -> Result<Context, Box<Problem>> {
-    app.origins.check(request).map_err(Problem::from)?;
+    let checked = app.origins.check(request);
+    if let Err(RequestError::ForeignHost { host }) = &checked {
+        app.rejections.warn_of_host(client.address, host);
+    }
+    checked.map_err(Problem::from)?;
 
     // The welcome page has no data, and leads to the console's login.
     let is_open = (app.has_console && welcome::is_visit(request))

@@ -77,7 +77,8 @@ fn start_registry(app: &App) -> Arc<SchemaRegistry> {
 /// Creates the routes for probes alone. Their requests aren't counted. The configuration must not have a guard, since
 /// probes have no credentials.
 pub(in crate::server) fn probe_router(parts: Parts<'_>) -> Router {
-    let app = App { has_brief_health: true, ..app(parts) };
+    let app = app(parts);
+    let app = App { has_brief_health: true, origins: app.origins.for_any_host(), ..app };
     let reject = boxed(|_, request: Request| {
         ready(Problem::from(RequestError::NotForProbes { path: request.uri().path().to_owned() }))
     });

@@ -2,6 +2,8 @@
 //! read.
 
 use std::fs::{self, Permissions};
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 
 use rustix::process::Signal;
@@ -50,6 +52,21 @@ fn an_open_server_needs_consent_and_warns() {
     let (code, said) = serving.stop(Signal::TERM);
     assert_eq!(code, Some(0), "{said}");
     assert!(said.contains("INSECURE"), "{said}");
+}
+
+#[test]
+fn an_open_server_knows_its_advertised_names_and_logs_others() {
+    let place = Place::new();
+    let serving =
+        place.serve_with("--http-addr 0.0.0.0:0 --insecure --advertise-grpc log.example:1");
+    for (host, status) in [("log.example:8080", " 200 "), ("stranger.example:8080", " 403 ")] {
+        let mut stream = TcpStream::connect(("127.0.0.1", serving.http.port())).expect("connected");
+        write!(stream, "GET /v1/records HTTP/1.1\r\nHost: {host}\r\n\r\n").expect("sent");
+        let line = BufReader::new(stream).lines().next().expect("a response").expect("a line");
+        assert!(line.contains(status), "{host}: {line}");
+    }
+    let (_, said) = serving.stop(Signal::TERM);
+    assert!(said.contains("stranger.example") && said.contains("--http-name"), "{said}");
 }
 
 #[test]

@@ -53,3 +53,22 @@ fn a_page_whose_name_leads_here_neither_appends_nor_reads() {
     assert_eq!(named.text(), "{\"offset\":0}\n", "nothing was appended before");
     server.stop();
 }
+
+#[test]
+fn health_checks_and_metrics_may_have_any_name() {
+    let (_dir, server) = started(&[]);
+    for path in ["/livez", "/startupz", "/readyz", "/metrics"] {
+        assert_eq!(send(&server, "GET", path, "balancer.example", None).status, 200, "{path}");
+    }
+    server.stop();
+}
+
+#[test]
+fn a_star_admits_every_name_but_no_foreign_page() {
+    let (_dir, server) = started(&["*"]);
+    for origin in ["http://evil.example", "http://*"] {
+        send(&server, "POST", "/", "log.example", Some(origin)).problem(403, "foreign_origin");
+    }
+    assert_eq!(send(&server, "POST", "/", "log.example", None).text(), "{\"offset\":0}\n");
+    server.stop();
+}

@@ -263,6 +263,11 @@ impl ClusterNode<'_> {
         Interface::new("--peer-addr", address, exposure)
     }
 
+    /// Where peers reach this node, unless that follows from its listener.
+    pub(super) fn advertised(&self) -> Option<&String> {
+        self.args.advertise_peer.as_ref().or(self.listed.as_ref())
+    }
+
     pub(super) fn to_config(
         &self,
         dir: PathBuf,
@@ -270,7 +275,7 @@ impl ClusterNode<'_> {
         listener: &TcpListener,
         advertised: Advertised,
     ) -> NodeConfig {
-        let peer_address = self.args.advertise_peer.clone().or_else(|| self.listed.clone());
+        let peer_address = self.advertised().cloned();
         let listening = || listener.local_addr().ok().map(reachable);
         let election = self.args.election_timeout;
         NodeConfig {

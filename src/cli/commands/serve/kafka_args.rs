@@ -157,6 +157,11 @@ impl KafkaArgs {
         [internal, external]
     }
 
+    /// The addresses in the flags `--advertise-…`.
+    pub(super) fn advertised_by_flags(&self) -> impl Iterator<Item = &String> {
+        self.advertise_kafka.iter().chain(&self.advertise_external_kafka)
+    }
+
     pub(super) fn has_listener_without_sasl(&self) -> bool {
         self.listeners().iter().filter_map(|args| args.security).any(|it| !it.has_sasl())
     }

@@ -104,9 +104,11 @@ impl ListenArgs {
         self.http_addr.host().to_owned()
     }
 
-    /// The host of `--health-addr`; empty without that.
-    pub(super) fn health_host(&self) -> String {
-        self.health_addr.as_ref().map_or("", ListenAddress::host).to_owned()
+    /// The addresses in the flags `--advertise-…`.
+    pub(super) fn advertised_by_flags(&self) -> impl Iterator<Item = &String> {
+        [&self.advertise_http, &self.advertise_grpc, &self.advertise_external_grpc]
+            .into_iter()
+            .flatten()
     }
 
     pub(super) fn advertised(&self, ports: &Ports) -> Advertised {

@@ -97,8 +97,8 @@ pub(super) struct SecurityArgs {
 
     /// Another host name of the server, such as that of a proxy; repeatable
     ///
-    /// Web pages of that host may send requests. Other clients need it only if the server listens for this machine
-    /// alone and without authentication.
+    /// Web pages of that host may send requests. A server without logins rejects requests for names that it doesn't
+    /// know, unless this is `*`.
     #[arg(long, env = "PROGLOG_HTTP_NAME", value_name = "NAME", value_parser = parse_host_name)]
     #[arg(help_heading = "Access control")]
     pub(super) http_name: Vec<String>,
@@ -290,10 +290,10 @@ impl SecurityArgs {
     }
 }
 
-/// Parses a host name, which has neither a scheme nor a port.
+/// Parses a host name, which has neither a scheme nor a port, or `*`.
 fn parse_host_name(text: &str) -> Result<String, String> {
     let is_of_a_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-    if text.is_empty() || !text.bytes().all(is_of_a_name) {
+    if text != "*" && (text.is_empty() || !text.bytes().all(is_of_a_name)) {
         return Err(format!(
             "`{text}` is not a name: use a host without scheme and port, such as log.example"
         ));
@@ -368,7 +368,10 @@ mod tests {
     #[test]
     fn a_host_name_has_no_scheme_and_no_port() {
         assert_eq!(parse_host_name("log.example"), Ok("log.example".to_owned()));
-        for bad in ["", "log.example:443", "https://log.example", "[::1]", "a b", "a/b"] {
+        assert_eq!(parse_host_name("*"), Ok("*".to_owned()));
+        for bad in
+            ["", "log.example:443", "https://log.example", "[::1]", "a b", "a/b", "*.example"]
+        {
             assert!(parse_host_name(bad).is_err(), "{bad}");
         }
     }
