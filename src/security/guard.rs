@@ -188,12 +188,12 @@ impl Guard {
     }
 
     /// Authenticates the caller. If it has a certificate and a token, both have to be for the same subject. Rejections
-    /// are counted and logged.
+    /// are counted and logged. A token gets a session, which ends when its key is removed from the key files.
     pub(crate) fn require_known(
         &self,
         credentials: &Credentials<'_>,
         attempt: Attempt<'_>,
-    ) -> Result<Subject, Unauthenticated> {
+    ) -> Result<(Subject, Option<Session>), Unauthenticated> {
         self.identify(credentials, now_s()).map_err(|reason| self.unauthenticated(reason, attempt))
     }
 
@@ -230,18 +230,22 @@ impl Guard {
         Ok(())
     }
 
-    fn identify(&self, credentials: &Credentials<'_>, now_s: u64) -> Result<Subject, Reason> {
+    fn identify(
+        &self,
+        credentials: &Credentials<'_>,
+        now_s: u64,
+    ) -> Result<(Subject, Option<Session>), Reason> {
         if !self.demands_identity {
-            return Ok(Subject::Anonymous);
+            return Ok((Subject::Anonymous, None));
         }
         check_certificate(credentials, now_s)?;
         let certificate_expires_at_s = credentials.certificate_expires_at_s;
         let Some(token) = credentials.bearer else {
             let name = credentials.certificate.ok_or(Reason::NoCredentials)?.to_owned();
-            return Ok(Subject::Named { name, expires_at_s: certificate_expires_at_s });
+            return Ok((Subject::Named { name, expires_at_s: certificate_expires_at_s }, None));
         };
         let verifier = self.verifier.as_ref().ok_or(Reason::TokensNotAccepted)?;
-        let claims = verifier.verify(token, now_s)?;
+        let (claims, file_key) = verifier.verify_with_key(token, now_s)?;
         if claims.subject == ANONYMOUS {
             return Err(Reason::Reserved);
         }
@@ -250,7 +254,12 @@ impl Guard {
         }
         let expires_at_s = claims.expires_at_s.saturating_add(verifier.leeway_s());
         let expires_at_s = certificate_expires_at_s.into_iter().fold(expires_at_s, u64::min);
-        Ok(Subject::Named { name: claims.subject, expires_at_s: Some(expires_at_s) })
+        // A provider drops keys in its regular rotation, too, so that ends no session.
+        let session = file_key.map(|key| {
+            let check = move || if key.is_removed() { Err(LoginError::KeyRemoved) } else { Ok(()) };
+            Session::of_token(&claims.subject, check)
+        });
+        Ok((Subject::Named { name: claims.subject, expires_at_s: Some(expires_at_s) }, session))
     }
 
     /// Counts and logs a denial.

@@ -183,11 +183,11 @@ impl Admission {
             (None, Some(_)) => CredentialKind::Certificate,
             (None, None) => CredentialKind::Missing,
         };
-        let subject = guard
+        let (subject, session) = guard
             .require_known(&credentials(remote.certificate, bearer), remote.attempt(action))
             .map_err(|_| AccessError::Unauthenticated(sent))?;
         let identity = Some((Arc::clone(guard), remote.identity(subject, false)));
-        Ok(Caller { identity, ..Caller::default() })
+        Ok(Caller { identity, session, ..Caller::default() })
     }
 
     /// The caller on a Kafka listener without logins. The ACL applies to it as to any other.
@@ -270,7 +270,7 @@ fn credentials<'a>(
 pub(super) struct Caller {
     /// `None` if the request needs no credentials.
     identity: Option<(Arc<Guard>, Arc<Identity>)>,
-    /// `None` unless it has logged in as a user.
+    /// `None` unless it has logged in as a user, or with a token that a key file verifies.
     session: Option<Session>,
     pub(super) log: LogName,
     /// `None` if the request needs no permission.

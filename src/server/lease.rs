@@ -1,7 +1,7 @@
 //! Ends streams whose caller may no longer use them.
 //!
-//! The ACL and the expiry of credentials are checked again each second, while data flows. A user's removal also ends a
-//! stream that is idle.
+//! The ACL and the expiry of credentials are checked again each second, while data flows. The removal of a user or of
+//! a token's key also ends a stream that is idle.
 
 use std::fmt;
 use std::pin::Pin;
@@ -25,7 +25,7 @@ pub(super) const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Lease {
     guard: Arc<Guard>,
     identity: Arc<Identity>,
-    /// `None` unless the caller has logged in as a user.
+    /// `None` if the caller's login can't be revoked.
     session: Option<Session>,
     /// `None` if the request needs no permission on one log.
     permission: Option<(LogName, Need)>,

@@ -34,7 +34,7 @@ fn reason(guard: &Guard, certificate: Option<&str>, bearer: Option<&str>) -> Str
 }
 
 fn authenticate(guard: &Guard, credentials: &Credentials<'_>) -> Result<Subject, Unauthenticated> {
-    guard.require_known(credentials, Attempt::default())
+    guard.require_known(credentials, Attempt::default()).map(|(subject, _)| subject)
 }
 
 /// Checks an action on the log `mine`, as a stream does again and again.
@@ -203,4 +203,25 @@ fn a_certificate_that_has_expired_meanwhile_is_none() {
     let later = now_s() + 60;
     let subject = authenticate(&guard, &until(Some(later))).expect("still valid");
     assert_eq!(subject, Subject::Named { name: "root".to_owned(), expires_at_s: Some(later) });
+}
+
+#[test]
+fn the_session_of_a_token_ends_once_no_file_has_its_key() {
+    let dir = TestDir::new();
+    let [leaked, moved, new] = ["leaked", "moved", "new"].map(|name| dir.ed25519(name));
+    let verifier = Some(verifier(&[&leaked.public, &moved.public]));
+    let guard = Guard::new(GuardConfig { verifier, ..GuardConfig::default() });
+    let sessions = [&leaked, &moved].map(|key| {
+        let token = token_of(&key.private, "root");
+        let known = guard.require_known(&credentials(None, Some(&token)), Attempt::default());
+        known.expect("a valid token").1.expect("a session")
+    });
+    let checks = || sessions.each_ref().map(Session::check);
+    assert_eq!(checks(), [Ok(()); 2]);
+    assert!(!sessions[0].is_stored());
+
+    std::fs::rename(&moved.public, &leaked.public).expect("renamed");
+    std::fs::rename(&new.public, &moved.public).expect("renamed");
+    assert_eq!(guard.reload_if_changed()[0], Reload::Reloaded);
+    assert_eq!(checks(), [Err(LoginError::KeyRemoved), Ok(())]);
 }

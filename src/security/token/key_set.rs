@@ -1,12 +1,13 @@
 //! The set of keys that verify tokens, and the choice of those that may have signed a given token.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use super::algorithm::Algorithm;
 use super::error::{KeyError, TokenError};
 use super::key_file::KeyFile;
 use super::public_key::VerificationKey;
-use crate::security::reload::FileSource;
+use crate::security::reload::{FileSource, LiveValue};
 
 /// The most keys that are tried for a token without a key id. Trying takes time, and anybody can send a token.
 const MAX_TRIED: usize = 16;
@@ -33,6 +34,23 @@ impl FileSource for KeyFiles {
             keys.append(&mut file.verification_keys()?);
         }
         Ok(keys)
+    }
+}
+
+/// A key of the files that has verified a token.
+pub(in crate::security) struct FileKey {
+    pub(super) files: Arc<LiveValue<KeyFiles>>,
+    /// The keys that the files had then. This one is at `index`.
+    pub(super) keys: Arc<Vec<VerificationKey>>,
+    pub(super) index: usize,
+}
+
+impl FileKey {
+    /// Whether none of the files has the key any more, under whatever id.
+    pub(in crate::security) fn is_removed(&self) -> bool {
+        let current = self.files.get();
+        !Arc::ptr_eq(&current, &self.keys)
+            && !current.iter().any(|key| key.is_same(&self.keys[self.index]))
     }
 }
 

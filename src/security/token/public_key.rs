@@ -1,6 +1,7 @@
 //! Keys that verify tokens, each with its algorithms.
 
 use jsonwebtoken::DecodingKey;
+use jsonwebtoken::DecodingKeyKind::{RsaModulusExponent, SecretOrDer};
 use x509_parser::oid_registry::{
     OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_NIST_EC_P384, OID_PKCS1_RSAENCRYPTION,
     OID_SIG_ED25519,
@@ -116,6 +117,17 @@ impl VerificationKey {
                 VerificationKey::rsa(rsa.modulus, rsa.exponent)
             }
             _ => Err("it is for none of Ed25519, P-256, P-384, RSA".into()),
+        }
+    }
+
+    /// Whether both are the same key, whatever their ids.
+    pub(super) fn is_same(&self, other: &VerificationKey) -> bool {
+        match (self.key.kind(), other.key.kind()) {
+            (SecretOrDer(own), SecretOrDer(others)) => own == others,
+            (RsaModulusExponent { n: own, .. }, RsaModulusExponent { n: others, .. }) => {
+                own == others
+            }
+            _ => false,
         }
     }
 

@@ -10,7 +10,7 @@ use super::algorithm::Algorithm;
 use super::claims::Claims;
 use super::config::{MAX_LEEWAY, TokenConfig};
 use super::error::{KeyError, TokenError};
-use super::key_set::{KeyFiles, candidates};
+use super::key_set::{FileKey, KeyFiles, candidates};
 use super::parts::TokenParts;
 use super::provider_keys::ProviderKeys;
 use crate::security::reload::{LiveValue, Reload};
@@ -20,7 +20,7 @@ const SUBJECT_CLAIM: &str = "sub";
 
 /// Verifies tokens with the keys of some files.
 pub struct Verifier {
-    keys: LiveValue<KeyFiles>,
+    keys: Arc<LiveValue<KeyFiles>>,
     providers: Vec<Arc<ProviderKeys>>,
     /// The claim that names the caller in the tokens of `providers`.
     subject_claim: &'static str,
@@ -39,7 +39,7 @@ impl Verifier {
         if config.key_files.is_empty() && providers.is_empty() {
             return Err(KeyError::NoKeys);
         }
-        let keys = LiveValue::load(KeyFiles(config.key_files.clone()))?;
+        let keys = Arc::new(LiveValue::load(KeyFiles(config.key_files.clone()))?);
         Ok(Verifier { keys, providers, subject_claim: SUBJECT_CLAIM, config })
     }
 
@@ -57,15 +57,25 @@ impl Verifier {
     ///
     /// The token is rejected. The error says why, for logs.
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
-        let parts = TokenParts::of(token)?;
-        let subject_claim = self.check_signature(&parts)?;
-        let claims =
-            URL_SAFE_NO_PAD.decode(parts.claims).map_err(|_| TokenError::MalformedClaims)?;
-        Claims::check(&claims, &self.config, subject_claim, now_s)
+        self.verify_with_key(token, now_s).map(|(claims, _)| claims)
     }
 
-    /// Returns the claim that names the caller, which depends on the key that has signed the token.
-    fn check_signature(&self, parts: &TokenParts<'_>) -> Result<&'static str, TokenError> {
+    /// Like [`Verifier::verify`]. Also returns the key that has signed the token, unless it is a provider's.
+    pub(in crate::security) fn verify_with_key(
+        &self,
+        token: &str,
+        now_s: u64,
+    ) -> Result<(Claims, Option<FileKey>), TokenError> {
+        let parts = TokenParts::of(token)?;
+        let file_key = self.check_signature(&parts)?;
+        let subject_claim = if file_key.is_some() { SUBJECT_CLAIM } else { self.subject_claim };
+        let claims =
+            URL_SAFE_NO_PAD.decode(parts.claims).map_err(|_| TokenError::MalformedClaims)?;
+        Ok((Claims::check(&claims, &self.config, subject_claim, now_s)?, file_key))
+    }
+
+    /// Returns the key that has signed the token, unless it is a provider's.
+    fn check_signature(&self, parts: &TokenParts<'_>) -> Result<Option<FileKey>, TokenError> {
         let algorithm =
             Algorithm::from_name(&parts.header.alg).ok_or(TokenError::UnknownAlgorithm)?;
         let of_files = self.keys.get();
@@ -77,8 +87,12 @@ impl Verifier {
             .into_iter()
             .find(|key| key.verifies(algorithm, parts.message, parts.signature))
             .ok_or(TokenError::WrongSignature)?;
-        let is_of_file = of_files.iter().any(|key| ptr::eq(key, signer));
-        Ok(if is_of_file { SUBJECT_CLAIM } else { self.subject_claim })
+        let index = of_files.iter().position(|key| ptr::eq(key, signer));
+        Ok(index.map(|index| FileKey {
+            files: Arc::clone(&self.keys),
+            keys: Arc::clone(&of_files),
+            index,
+        }))
     }
 
     /// Asks the providers for their keys if a new one may have signed the token, and returns the wait for them. `None`

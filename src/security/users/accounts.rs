@@ -15,7 +15,7 @@ use super::keys::{are_equal, random, sign};
 use crate::security::syntax::credential::{Credential, ITERATIONS, SALT_BYTES, ScramHash};
 use crate::security::syntax::users_file::{DecoyKey, User, UsersFile};
 
-/// How often the session of a stored user is checked while it is idle.
+/// How often the session of a stored user or of a token is checked while it is idle.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One user with one password. A reload keeps the account as long as the user's line stays the same.
@@ -33,14 +33,18 @@ impl Account {
     }
 }
 
-/// The proof that a user has logged in. Cheap to clone.
+/// The proof of a login that can be revoked. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Session(Origin);
 
 #[derive(Clone)]
 enum Origin {
     File(Arc<Account>),
-    Stored { name: Arc<str>, check: Arc<dyn Fn() -> Result<(), LoginError> + Send + Sync> },
+    Checked {
+        name: Arc<str>,
+        is_stored: bool,
+        check: Arc<dyn Fn() -> Result<(), LoginError> + Send + Sync>,
+    },
 }
 
 impl Session {
@@ -49,26 +53,34 @@ impl Session {
         name: &str,
         check: impl Fn() -> Result<(), LoginError> + Send + Sync + 'static,
     ) -> Session {
-        Session(Origin::Stored { name: name.into(), check: Arc::new(check) })
+        Session(Origin::Checked { name: name.into(), is_stored: true, check: Arc::new(check) })
+    }
+
+    /// The session of a token, which lasts while `check` succeeds.
+    pub(in crate::security) fn of_token(
+        subject: &str,
+        check: impl Fn() -> Result<(), LoginError> + Send + Sync + 'static,
+    ) -> Session {
+        Session(Origin::Checked { name: subject.into(), is_stored: false, check: Arc::new(check) })
     }
 
     pub(crate) fn name(&self) -> &str {
         match &self.0 {
             Origin::File(account) => &account.user.name,
-            Origin::Stored { name, .. } => name,
+            Origin::Checked { name, .. } => name,
         }
     }
 
     /// Whether the user is a stored one, to whom the policy file never applies.
     pub(crate) const fn is_stored(&self) -> bool {
-        matches!(self.0, Origin::Stored { .. })
+        matches!(self.0, Origin::Checked { is_stored: true, .. })
     }
 
-    /// Fails with [`LoginError::Revoked`] or [`LoginError::Untrusted`] if the session has to end.
+    /// Fails if the session has to end.
     pub(crate) fn check(&self) -> Result<(), LoginError> {
         match &self.0 {
             Origin::File(account) => account.check(),
-            Origin::Stored { check, .. } => check(),
+            Origin::Checked { check, .. } => check(),
         }
     }
 
@@ -78,7 +90,7 @@ impl Session {
             // The future is created before the check, so that no notification is missed.
             let revocation = match &self.0 {
                 Origin::File(account) => Some(account.revocation.notified()),
-                Origin::Stored { .. } => None,
+                Origin::Checked { .. } => None,
             };
             if let Err(error) = self.check() {
                 return error;

@@ -53,6 +53,8 @@ pub(crate) enum LoginError {
     WrongPassword,
     #[error("the user was removed, or the password was changed")]
     Revoked,
+    #[error("the token's key was removed from its file")]
+    KeyRemoved,
     /// The password wasn't checked, so the caller should try again.
     #[error("too many passwords are waiting to be checked")]
     Busy,

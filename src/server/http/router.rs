@@ -177,7 +177,7 @@ fn is_for_registry(app: &App, request: &Request) -> bool {
     app.logs.vitals.has_registry && registry::has_path(request.uri().path())
 }
 
-/// Waits for a response, but rejects the request as soon as its user's session ends.
+/// Waits for a response, but rejects the request as soon as its caller's session ends.
 async fn unless_revoked(responding: BoxFuture<'static, Response>, session: Session) -> Response {
     tokio::select! {
         biased;

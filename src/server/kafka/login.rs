@@ -117,7 +117,7 @@ impl<'a> Login<'a> {
         self.caller.as_ref()?.session()
     }
 
-    /// Whether the client has logged in as a user whose session has ended.
+    /// Whether the client has logged in, and its session has ended.
     pub(super) fn is_revoked(&self) -> bool {
         self.session().is_some_and(|session| session.check().is_err())
     }

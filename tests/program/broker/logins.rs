@@ -135,6 +135,22 @@ fn a_removed_user_loses_idle_and_waiting_connections_and_others_keep_theirs() {
 }
 
 #[test]
+fn a_removed_key_ends_the_connections_of_its_tokens() {
+    let server = WithUsers::start();
+    let issue = ["token", "issue", "--sub", "app", "--ttl", "1h", "--key", &server.key];
+    let token = block_on(proglog(&issue)).expect("a token");
+    let [mut of_token, mut of_user] = [token.trim(), "right"].map(|password| {
+        let mut connection = server.connect();
+        plain(&mut connection, &format!("\0ann\0{password}")).expect("a login");
+        connection
+    });
+    of_token.create_topic(TOPIC, 1, &[]).expect("created");
+    std::fs::write(&server.key, "made up for a test ".repeat(4)).expect("written");
+    assert!(of_token.try_receive().is_none());
+    assert_eq!(of_user.topics(), [TOPIC]);
+}
+
+#[test]
 fn each_interface_logs_whose_login_has_failed_even_during_a_flood() {
     let server = WithUsers::start();
     let by_http = |name: &str| {

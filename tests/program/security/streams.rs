@@ -73,6 +73,22 @@ async fn a_stream_ends_when_its_token_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stream_ends_when_the_key_of_its_token_is_removed() {
+    let callers = Callers::new();
+    let server = Server::start(&callers, TOKENS, POLICY).await;
+    let client = client(&server, &callers, &callers.token("root")).await;
+    let options = RecordsOptions { follow: true, ..RecordsOptions::default() };
+    let mut records = client.records(Offset(0), options);
+    records.next_chunk().await.expect("the first record");
+
+    write(&callers.token_key, &"made up for a test ".repeat(4));
+    let guard = server.protection.guard.clone().expect("a guard");
+    assert_eq!(guard.reload_if_changed()[0], Reload::Reloaded);
+    let end = timeout(PATIENCE, records.next_chunk()).await.expect("the end of the idle stream");
+    assert_eq!(end.err().map(|error| error.code().to_owned()).as_deref(), Some("unauthenticated"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_acknowledgement_is_the_last_one_when_the_permission_is_gone() {
     let callers = Callers::new();
     let server = Server::start(&callers, TOKENS, POLICY).await;
