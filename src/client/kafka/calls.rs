@@ -113,6 +113,11 @@ impl KafkaClient {
         self.call(|| access::alter_user(&self.brokers, &change), |_| Vec::new())
     }
 
+    /// Whether the brokers are proglog's, and not Kafka's.
+    pub(crate) fn is_proglog(&self) -> Result<bool, KafkaError> {
+        Ok(self.call(|| self.brokers.layout(Some(&[])), |_| Vec::new())?.is_of_proglog())
+    }
+
     /// The settings of one of Kafka's brokers. `None` if the cluster is proglog.
     pub(crate) fn broker_settings(&self) -> Result<Option<BrokerSettings>, KafkaError> {
         self.call(|| access::broker_settings(&self.brokers), |_| Vec::new())

@@ -30,10 +30,11 @@ impl Layout {
         }
     }
 
-    /// Whether the cluster's id has proglog's form of 16 hexadecimal digits. Kafka's ids have 22 characters.
+    /// Whether the cluster's id has proglog's form of 16 hexadecimal digits, or is that of a server whose catalog has
+    /// no id. Kafka's ids have 22 characters.
     pub(super) fn is_of_proglog(&self) -> bool {
         let id = self.cluster_id.as_deref().unwrap_or_default();
-        id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit())
+        id == "proglog" || (id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
     }
 
     pub(super) fn topic(&self, name: &str) -> Result<&TopicMetadata, KafkaError> {

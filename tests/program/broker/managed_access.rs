@@ -431,14 +431,20 @@ fn an_import_names_the_rules_that_have_less_effect_and_the_kind_of_a_wrong_file(
         });
         rule.to_string()
     };
+    for (principal, operation) in
+        [("Group:interns", "READ"), ("Group:a", "ALL"), ("User:cn=ann", "WRITE")]
+    {
+        let rules = [rule("ALLOW", "User:*", "ALL"), rule("DENY", principal, operation)];
+        assert_fails(&import(&rules.join("\n\n")), 2, "line 3: in proglog, the deny rule");
+    }
     for (permission, principal, operation, words) in [
         (
             "DENY",
             "Group:interns",
-            "READ",
-            "deny rule `DENY READ on TOPIC LITERAL t for Group:interns",
+            "DELETE",
+            "deny rule `DENY DELETE on TOPIC LITERAL t for Group:interns",
         ),
-        ("DENY", "User:cn=ann", "READ", "always has a `CN=`"),
+        ("DENY", "User:cn=ann", "ALTER", "always has a `CN=`"),
         ("DENY", "User:ann", "DESCRIBE_CONFIGS", "sees its settings"),
         ("ALLOW", "User:a=b", "READ", "1 rule for User:a=b won't allow"),
     ] {

@@ -51,13 +51,8 @@ pub(super) fn of_rules<'a>(rules: impl IntoIterator<Item = &'a AclRule>) {
     }
 }
 
-/// Why a rule has another effect here than in Kafka, if it has.
-fn difference(rule: &AclRule) -> Option<String> {
-    use Operation::{
-        AlterConfigs, ClusterAction, DescribeConfigs, IdempotentWrite, TwoPhaseCommit,
-    };
-    use ResourceType::{Cluster, DelegationToken, Group, Topic, User};
-
+/// Why a rule's principal stands for no caller here, if it doesn't.
+pub(super) fn covers_nobody(rule: &AclRule) -> Option<String> {
     let Some(name) = rule.principal.strip_prefix("User:") else {
         let principal = &rule.principal;
         return Some(format!(
@@ -67,6 +62,19 @@ fn difference(rule: &AclRule) -> Option<String> {
     if is_certificate_name(name) && !name.split([',', '+']).any(|part| part.starts_with("CN=")) {
         let reason = "a name with `=` stands for the whole name of a certificate, and that always has a `CN=`";
         return Some(reason.to_owned());
+    }
+    None
+}
+
+/// Why a rule has another effect here than in Kafka, if it has.
+fn difference(rule: &AclRule) -> Option<String> {
+    use Operation::{
+        AlterConfigs, ClusterAction, DescribeConfigs, IdempotentWrite, TwoPhaseCommit,
+    };
+    use ResourceType::{Cluster, DelegationToken, Group, Topic, User};
+
+    if let Some(reason) = covers_nobody(rule) {
+        return Some(reason);
     }
 
     let is_deny = rule.permission == Permission::Deny;

@@ -1,6 +1,6 @@
 //! `proglog acl import`: adds the rules of a file that `acl export` has printed.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -17,13 +17,15 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
 use crate::cli::reporting::streams::stdin;
 use crate::error::StableCode;
-use crate::log::access::{AccessChange, AclRule, Permission};
+use crate::log::access::{AccessChange, AclRule, Operation, Permission};
 use crate::text::words::counted;
 use crate::text_file::decode;
 
 const DETAILS: &str = "\
 Checks the whole file first, and stores the deny rules before any allow rule. It deletes nothing, and can be
 repeated. It needs `Alter` on the cluster, or `admin` on `*` in proglog's policy file.
+
+proglog gets no rule if a deny rule for reading or writing would cover nobody there, as one for `Group:NAME` does.
 
 Examples:
   proglog acl import acls.jsonl --kafka localhost:9092 --kafka-config root.properties";
@@ -50,10 +52,15 @@ pub(super) fn run(
 ) -> anyhow::Result<Exit> {
     let rules = read_rules(&args.file)?;
     let n_rules = rules.len() as u64;
-    let (denies, allows): (Vec<_>, Vec<_>) =
-        rules.into_iter().partition(|rule| rule.permission == Permission::Deny);
-
     let client = args.broker.client(context)?;
+    if let Some(failure) = void_deny(&args.file, &rules)
+        && client.is_proglog().map_err(failed)?
+    {
+        return Err(failure.into());
+    }
+
+    let (denies, allows): (Vec<_>, Vec<_>) =
+        rules.into_keys().partition(|rule| rule.permission == Permission::Deny);
     if !denies.is_empty() {
         client.add_rules(&denies).map_err(failed)?;
     }
@@ -75,8 +82,27 @@ pub(super) fn run(
     Ok(Exit::Done)
 }
 
-/// Reads and validates all rules, and returns each once.
-fn read_rules(path: &Path) -> Result<BTreeSet<AclRule>, Failure> {
+/// The failure for the first deny rule that would keep nobody from reading or writing in proglog. The allow rules would
+/// then let in callers whom Kafka has kept out.
+fn void_deny(path: &Path, rules: &BTreeMap<AclRule, u64>) -> Option<Failure> {
+    let denies = rules.iter().filter(|(rule, _)| {
+        rule.permission == Permission::Deny
+            && matches!(rule.operation, Operation::Read | Operation::Write | Operation::All)
+    });
+    let void =
+        denies.filter_map(|(rule, line)| Some((*line, rule, differences::covers_nobody(rule)?)));
+    let (line, rule, reason) = void.min()?;
+    let message = format!(
+        "{}: line {line}: in proglog, the deny rule `{rule}` wouldn't deny what it does in Kafka: {reason}",
+        path.display()
+    );
+    let hint = "nothing was imported: replace that line with a rule for each `User:NAME` that it has to keep out, or \
+                delete it, and run the command again";
+    Some(Failure::new(StableCode::Acl, message).hint(hint))
+}
+
+/// Reads and validates all rules, and returns each once, with the number of its first line.
+fn read_rules(path: &Path) -> Result<BTreeMap<AclRule, u64>, Failure> {
     let mut bytes = Vec::new();
     let read = match path == Path::new("-") {
         true => stdin().read_to_end(&mut bytes),
@@ -89,7 +115,7 @@ fn read_rules(path: &Path) -> Result<BTreeSet<AclRule>, Failure> {
             .hint("nothing was imported: correct the file, and run the command again")
     };
     let text = decode(&bytes).map_err(|reason| invalid(format!("{reason}; {OTHER_KIND}")))?;
-    let mut rules = BTreeSet::new();
+    let mut rules = BTreeMap::new();
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
         let rule = RuleLine::parse(line);
         if let Err(reason) = &rule
@@ -99,13 +125,14 @@ fn read_rules(path: &Path) -> Result<BTreeSet<AclRule>, Failure> {
             let hint = "nothing was imported: name a file that `proglog acl export` has printed";
             return Err(invalid(format!("line {number}: {reason}; {kind}")).hint(hint));
         }
-        rules.insert(rule.map_err(|reason| invalid(format!("line {number}: {reason}")))?);
+        let rule = rule.map_err(|reason| invalid(format!("line {number}: {reason}")))?;
+        rules.entry(rule).or_insert(number);
     }
     // A failed export leaves an empty file, which must not pass for a success.
     if rules.is_empty() {
         return Err(invalid("it has no rules".to_owned()));
     }
-    AccessChange::AddRules(rules.iter().cloned().collect()).check_size().map_err(invalid)?;
+    AccessChange::AddRules(rules.keys().cloned().collect()).check_size().map_err(invalid)?;
     Ok(rules)
 }
 
