@@ -13,6 +13,7 @@ use crate::security::syntax::credential::{ITERATIONS, ScramHash};
 use crate::security::{Password, new_salted_password};
 use crate::wire::kafka::acls::AclBinding;
 use crate::wire::kafka::error_code::{NOT_CONTROLLER, RESOURCE_NOT_FOUND, SECURITY_DISABLED};
+use crate::wire::kafka::queries::Query;
 use crate::wire::kafka::queries::acls::{CreateAcls, DeleteAcls, DescribeAcls};
 use crate::wire::kafka::queries::topics::DescribeBroker;
 use crate::wire::kafka::queries::users::{AlterUser, DescribeUsers};
@@ -36,13 +37,13 @@ pub(super) async fn users(brokers: &Brokers) -> Result<Vec<String>, KafkaError> 
 
 /// Adding a rule again changes nothing, so this is safe to repeat.
 pub(super) async fn add_rules(brokers: &Brokers, rules: &[AclRule]) -> Result<(), KafkaError> {
-    let (broker, results) = brokers.ask_any(&CreateAcls { rules }).await?;
+    let (broker, results) = send_change(brokers, &CreateAcls { rules }).await?;
     check_each(&broker, &results, rules.len())
 }
 
 /// Deleting a missing rule changes nothing, so this is safe to repeat.
 pub(super) async fn delete_rules(brokers: &Brokers, rules: &[AclRule]) -> Result<(), KafkaError> {
-    let (broker, results) = brokers.ask_any(&DeleteAcls { rules }).await?;
+    let (broker, results) = send_change(brokers, &DeleteAcls { rules }).await?;
     check_each(&broker, &results, rules.len())
 }
 
@@ -72,13 +73,32 @@ pub(super) async fn alter_user(
     brokers: &Brokers,
     change: &CredentialChange,
 ) -> Result<bool, KafkaError> {
-    let (broker, results) = brokers.ask_any(&AlterUser { change }).await?;
+    let (broker, results) = send_change(brokers, &AlterUser { change }).await?;
     if change.new.is_none()
         && matches!(results[..], [(code, _)] if code == RESOURCE_NOT_FOUND.number)
     {
         return Ok(false);
     }
     check_each(&broker, &results, 1).map(|()| true)
+}
+
+/// Sends a change to a broker, and to the controller if that broker declines, as it does in a Kafka with ZooKeeper.
+/// The controller comes second, since the user may be able to reach only the given broker.
+async fn send_change<Q: Query<Response = Vec<(i16, String)>>>(
+    brokers: &Brokers,
+    change: &Q,
+) -> Result<(Address, Q::Response), KafkaError> {
+    let (broker, results) = brokers.ask_in_turn(change).await?;
+    if results.iter().all(|(code, _)| *code != NOT_CONTROLLER.number) {
+        return Ok((broker, results));
+    }
+    let layout = brokers.layout(Some(&[])).await?;
+    match layout.controller.and_then(|id| layout.brokers.get(&id)) {
+        Some(controller) if *controller != broker => {
+            Ok((controller.clone(), brokers.ask(controller, change).await?))
+        }
+        _ => Ok((broker, results)),
+    }
 }
 
 /// The settings of the first broker that responds. `None` if the cluster is proglog.

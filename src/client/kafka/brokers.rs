@@ -122,11 +122,8 @@ impl Brokers {
         &self,
         query: &Q,
     ) -> Result<(Address, Q::Response), KafkaError> {
-        let mut addresses = self.known.lock().clone();
-        let others = self.config.bootstrap.iter().filter(|it| !addresses.contains(it));
-        addresses.extend(Vec::from_iter(others.cloned()));
         let mut attempts = Vec::new();
-        for address in addresses {
+        for address in self.addresses() {
             attempts.push(async move { self.ask(&address, query).await.map(|it| (address, it)) });
         }
         first_success(attempts).await.map_err(|errors| {
@@ -134,6 +131,32 @@ impl Brokers {
             let error = errors.into_iter().min_by_key(KafkaError::is_transient);
             error.unwrap_or_else(|| unavailable("no broker is known"))
         })
+    }
+
+    /// Like [`Brokers::ask_any`], for a change. A copy that is still on its way to a slow broker could undo the next
+    /// change, so one broker is asked at a time, beginning with those that the user has given.
+    pub(super) async fn ask_in_turn<Q: Query>(
+        &self,
+        query: &Q,
+    ) -> Result<(Address, Q::Response), KafkaError> {
+        let mut addresses = self.addresses();
+        addresses.sort_by_key(|address| !self.config.bootstrap.contains(address));
+        let mut first_error = None;
+        for address in addresses {
+            match self.ask(&address, query).await {
+                Err(error) if error.is_transient() => _ = first_error.get_or_insert(error),
+                result => return result.map(|response| (address, response)),
+            }
+        }
+        Err(first_error.unwrap_or_else(|| unavailable("no broker is known")))
+    }
+
+    /// All brokers, beginning with the one that has last sent metadata.
+    fn addresses(&self) -> Vec<Address> {
+        let mut addresses = self.known.lock().clone();
+        let others = self.config.bootstrap.iter().filter(|it| !addresses.contains(it));
+        addresses.extend(Vec::from_iter(others.cloned()));
+        addresses
     }
 
     /// The current metadata of these topics, or of all.

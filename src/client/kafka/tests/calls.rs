@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::cluster::{Cluster, Fault};
 use super::recorded::{TOPICS, end, line, seen};
 use crate::client::kafka::{KafkaClient, KafkaConfig, KafkaErrorKind, PartitionId, PartitionRange};
+use crate::log::access::{AclRule, Operation, PatternType, Permission, ResourceType};
 
 const PATIENT: Duration = Duration::from_secs(60);
 
@@ -188,4 +189,26 @@ fn the_first_contact_with_a_wrong_port_says_why() {
         assert!(error.message.contains(&address) && error.message.ends_with(expected), "{error}");
         server.join().expect("the server");
     }
+}
+
+#[test]
+fn a_change_goes_to_the_given_broker_and_to_the_controller_only_if_that_declines() {
+    let cluster = Cluster::start();
+    cluster.script.lock().controller = 1;
+    let client = cluster.client(PATIENT);
+    let rules = [AclRule {
+        resource: ResourceType::Topic,
+        pattern: PatternType::Literal,
+        name: "orders".to_owned(),
+        principal: "User:ann".to_owned(),
+        host: "*".to_owned(),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    }];
+    for (needs_controller, asked) in [(false, &[0][..]), (true, &[0, 1])] {
+        cluster.script.lock().needs_controller = needs_controller;
+        client.add_rules(&rules).expect("added");
+        assert_eq!(std::mem::take(&mut cluster.script.lock().changes), asked);
+    }
+    assert!(!client.is_proglog().expect("metadata"));
 }

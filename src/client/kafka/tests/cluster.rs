@@ -12,12 +12,14 @@ use tokio::runtime::{Builder, Runtime};
 use super::recorded::{TOPICS, fetched, split};
 use crate::client::kafka::{KafkaClient, KafkaConfig};
 use crate::locks::Mutex;
+use crate::wire::kafka::error_code::NOT_CONTROLLER;
 use crate::wire::kafka::reader::{Decoded, Reader};
 use crate::wire::kafka::writer::Writer;
 
 const FETCH: i16 = 1;
 const METADATA: i16 = 3;
 const API_VERSIONS: i16 = 18;
+const CREATE_ACLS: i16 = 30;
 
 /// What happens instead of a normal response to a fetch.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -40,6 +42,11 @@ pub(super) struct Script {
     /// A topic, and the log start offset that its responses have although they have records and no error.
     pub(super) late_start: Option<(&'static str, i64)>,
     pub(super) n_fetches: usize,
+    pub(super) controller: usize,
+    /// Whether only the controller accepts a change, as in a Kafka with ZooKeeper.
+    pub(super) needs_controller: bool,
+    /// The brokers that were asked for changes, in order.
+    pub(super) changes: Vec<usize>,
     leader: usize,
     ports: Vec<u16>,
 }
@@ -97,10 +104,16 @@ impl Script {
         let _client_id = r.string()?;
         match key {
             API_VERSIONS => {
-                let versions = [(FETCH, 5), (METADATA, 4)];
+                let versions = [(FETCH, 5), (METADATA, 4), (CREATE_ACLS, 1)];
                 out.i16(0).array(versions, |out, (key, highest)| out.i16(key).i16(0).i16(highest));
             }
             METADATA => self.metadata(&mut r, &mut out)?,
+            CREATE_ACLS => {
+                self.changes.push(broker);
+                let declines = self.needs_controller && broker != self.controller;
+                let code = if declines { NOT_CONTROLLER.number } else { 0 };
+                out.i32(0).count(1).i16(code).nullable_string(None);
+            }
             FETCH if self.faults.pop_front_if(|it| *it == Fault::Disconnect).is_some() => {
                 return Ok(None);
             }
@@ -115,7 +128,7 @@ impl Script {
         out.i32(0).array(self.ports.iter().enumerate(), |out, (id, port)| {
             out.i32(id as i32).string("127.0.0.1").i32((*port).into()).nullable_string(None)
         });
-        out.string("cluster").i32(0).array(names, |out, name| {
+        out.string("cluster").i32(self.controller as i32).array(names, |out, name| {
             let exists = TOPICS.contains(&name.as_str());
             out.i16(if exists { 0 } else { 3 }).string(&name).bool(false);
             out.array(0..i32::from(exists), |out, index| {
