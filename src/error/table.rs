@@ -349,7 +349,7 @@ stable_codes! {
     ForeignOrigin = row("foreign_origin", Failed).http(403)
         .hint("leave out `Origin` if the client is no browser, or start the server with --http-origin for this page"),
     /// The body is missing, or doesn't match its Content-Type. The message names the line or record.
-    MalformedBody = row("malformed_body", Failed).http(400),
+    MalformedBody = row("malformed_body", Failed).http(400).grpc(InvalidArgument),
     /// The path doesn't support this method. The header `Allow` lists those that it does.
     MethodNotAllowed = row("method_not_allowed", Failed).http(405),
     /// There is nothing at this path.

@@ -17,7 +17,7 @@ use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
 use super::status::of_denial;
-use super::status::{status, too_long, too_slow};
+use super::status::{status, too_long, too_many_messages, too_slow};
 use crate::locks::Mutex;
 use crate::server::ServerConfig;
 use crate::server::admission::Access;
@@ -29,7 +29,7 @@ use crate::service::ServiceError;
 const PREFIX_BYTES: usize = 5;
 
 /// The longest message of a method that needs no permission. Such messages reserve no memory.
-const MAX_UNRESERVED_BYTES: usize = 4 << 10;
+pub(super) const MAX_UNRESERVED_BYTES: usize = 4 << 10;
 
 /// The client-streaming methods. Their clients may send nothing for a long time.
 const CLIENT_STREAMS: [&str; 4] = [
@@ -123,6 +123,8 @@ enum FrameState {
     Prefix { bytes: [u8; PREFIX_BYTES], n_bytes: usize },
     /// The prefix is complete, and `n_missing` bytes of the message are missing.
     Message { n_missing: usize },
+    /// The only message of a call that isn't a stream has arrived.
+    Complete,
 }
 
 /// The body of a request, with the limits applied.
@@ -151,6 +153,8 @@ impl<B> LimitedBody<B> {
         let mut has_compressed = false;
         while !data.is_empty() {
             match &mut self.state {
+                // tonic would drop the further messages, and report a success.
+                FrameState::Complete => return Err(too_many_messages()),
                 FrameState::Prefix { bytes, n_bytes: n_arrived } => {
                     let n = data.len().min(PREFIX_BYTES - *n_arrived);
                     bytes[*n_arrived..*n_arrived + n].copy_from_slice(&data[..n]);
@@ -186,16 +190,18 @@ impl<B> LimitedBody<B> {
         self.memory.resize(n_bytes + decompressed, &self.limits.budget)
     }
 
-    /// Continues with the rest of a message, or with the next prefix if there is no rest.
+    /// Continues with the rest of a message, or with what follows it if there is no rest.
     fn enter(&mut self, n_missing: usize) {
         if n_missing > 0 {
             self.state = FrameState::Message { n_missing };
             return;
         }
-        self.state = FrameState::Prefix { bytes: [0; PREFIX_BYTES], n_bytes: 0 };
         self.message_bytes = 0;
         if self.is_stream {
+            self.state = FrameState::Prefix { bytes: [0; PREFIX_BYTES], n_bytes: 0 };
             self.deadline = None;
+        } else {
+            self.state = FrameState::Complete;
         }
     }
 

@@ -11,7 +11,7 @@ use super::cluster_service::ClusterService;
 use super::consume::MAX_BUFFERS_BYTES;
 use super::health::HealthService;
 use super::log_service::LogService;
-use super::messages::MessageLimits;
+use super::messages::{MAX_UNRESERVED_BYTES, MessageLimits};
 use super::reflection;
 use crate::server::addresses::GrpcEndpoint;
 use crate::server::admission::Admission;
@@ -46,8 +46,12 @@ pub(in crate::server) fn calls(
     let response_budget =
         Arc::new(ResponseBudget::new(config.max_record_bytes, config.write_stall_timeout));
 
-    let health = HealthService::server(Arc::clone(&logs), shutdown.clone());
-    let cluster = ClusterService::server(Arc::clone(&logs));
+    let health = HealthService::server(Arc::clone(&logs), shutdown.clone())
+        .max_decoding_message_size(MAX_UNRESERVED_BYTES)
+        .accept_compressed(Gzip);
+    let cluster = ClusterService::server(Arc::clone(&logs))
+        .max_decoding_message_size(MAX_UNRESERVED_BYTES)
+        .accept_compressed(Gzip);
     let admission = Admission::by(config.protection.guard.clone());
     let service = Arc::new(LogService {
         logs: Arc::clone(&logs),

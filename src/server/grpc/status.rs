@@ -62,6 +62,13 @@ pub(super) fn too_many_logins() -> Status {
     with_code(&StableCode::Busy, message, "retry shortly")
 }
 
+/// The status of a call that has a second message although its method takes only one.
+pub(super) fn too_many_messages() -> Status {
+    let message = "the call has several messages, but its method takes one: nothing was done";
+    let hint = "make a call for each message, or use ProduceBatch or ProduceStream for records";
+    with_code(&StableCode::MalformedBody, message, hint)
+}
+
 /// The status of a message that is too long for its method.
 pub(super) fn too_long(n_bytes: usize, max: usize) -> Status {
     let message =

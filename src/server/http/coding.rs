@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
 use hyper::HeaderMap;
-use hyper::header::CONTENT_ENCODING;
+use hyper::header::{CONTENT_ENCODING, TRANSFER_ENCODING};
 use tokio::task::spawn_blocking;
 
 use super::body::{BodyLimits, RequestBody, UnreadBody};
@@ -27,6 +27,22 @@ const EXPECTED: &str = "it with gzip, zstd or deflate, or uncompressed, without 
 
 /// How much is decompressed at a time. Memory is reserved in steps of this size.
 const STEP_BYTES: usize = 64 << 10;
+
+/// Rejects a body with any transfer coding but `chunked`. hyper undoes only that one, and would pass on the rest as the
+/// body's content.
+pub(super) fn check_transfer(headers: &HeaderMap) -> Result<(), RequestError> {
+    let fields = headers.get_all(TRANSFER_ENCODING).iter();
+    let names = fields.flat_map(|field| field.as_bytes().split(|byte| *byte == b','));
+    let is_coding = |name: &&[u8]| !name.is_empty() && !name.eq_ignore_ascii_case(b"identity");
+    // hyper has checked that the last coding is `chunked`.
+    if names.map(<[u8]>::trim_ascii).filter(is_coding).count() <= 1 {
+        return Ok(());
+    }
+    Err(RequestError::UnsupportedMediaType {
+        reason: "its Transfer-Encoding has more than `chunked`".to_owned(),
+        expected: "it with `Transfer-Encoding: chunked`, and name its compression in Content-Encoding",
+    })
+}
 
 impl Coding {
     /// Reads the headers. An empty value counts as no header.

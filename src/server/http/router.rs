@@ -22,7 +22,7 @@ use super::context::{self, Context};
 use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
-use super::{cors, path, registry, response_memory, welcome};
+use super::{coding, cors, path, registry, response_memory, welcome};
 use crate::security::{AccessError, Session};
 use crate::server::admission::{Access, Caller, Certificate, Need, Remote, subject_of};
 use crate::server::connection::peer::Peer;
@@ -227,6 +227,7 @@ fn admit(
     let caller = app.admission.admit(access, name.as_deref(), remote, request);
     let caller = caller.map_err(Problem::from)?;
     let log_id = context::log_id(request).map_err(Problem::from)?;
+    coding::check_transfer(request.headers()).map_err(Problem::from)?;
 
     if access.uses_log()
         && let Err(starting) = app.logs.default_log()

@@ -105,6 +105,38 @@ async fn responses_are_compressed_for_those_who_compress() {
 }
 
 #[tokio::test]
+async fn health_and_reflection_accept_short_compressed_requests() {
+    let server = Server::start();
+    let gzip = CompressionEncoding::Gzip;
+    let mut health = HealthClient::new(server.channel().await).send_compressed(gzip);
+    let response = health.check(asking("")).await.expect("checked").into_inner();
+    assert_eq!(response.status(), ServingStatus::Serving);
+    let inflated = health.check(asking(&"x".repeat(100_000))).await.expect_err("too long");
+    assert_eq!(inflated.code(), Code::ResourceExhausted);
+
+    let mut reflection = ServerReflectionClient::new(server.channel().await).send_compressed(gzip);
+    let message_request = Some(MessageRequest::ListServices(String::new()));
+    let request = ServerReflectionRequest { host: String::new(), message_request };
+    let responses = reflection.server_reflection_info(stream::iter([request])).await;
+    responses.expect("a response").into_inner().next().await.expect("one").expect("a list");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_unary_call_with_two_messages_appends_neither() {
+    let server = Server::start();
+    let mut client = tonic::client::Grpc::new(server.channel().await);
+    client.ready().await.expect("ready");
+    let messages = tonic::Request::new(stream::iter([produce("one"), produce("two")]));
+    let path = "/log.v1.Log/Produce".parse().expect("a path");
+    let codec = tonic_prost::ProstCodec::<v1::ProduceRequest, v1::ProduceResponse>::default();
+    let rejected = client.client_streaming(messages, path, codec).await.expect_err("rejected");
+    assert_eq!(rejected.code(), Code::InvalidArgument, "{rejected}");
+    assert_eq!(server.log_next().await, 0);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn an_unknown_method_is_unimplemented() {
     let server = Server::start();
     let mut client = tonic::client::Grpc::new(server.channel().await);

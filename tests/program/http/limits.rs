@@ -243,6 +243,21 @@ fn connections_beyond_the_limit_wait_for_their_turn() {
 }
 
 #[test]
+fn a_transfer_coding_beside_chunked_is_rejected() {
+    let (_dir, server) = server_with(defaults());
+    for codings in ["gzip, chunked", "deflate\r\nTransfer-Encoding: chunked", "chunked,chunked"] {
+        let mut client = server.connect();
+        client.write(format!(
+            "POST /v1/records HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: {codings}\r\n\r\n\
+             1\r\nx\r\n0\r\n\r\n"
+        ));
+        client.response("POST").problem(415, "unsupported_media_type");
+    }
+    assert_eq!(server.produce("QQ=="), 0, "nothing was appended before");
+    server.stop();
+}
+
+#[test]
 fn a_body_over_the_limit_is_rejected_however_it_comes() {
     let (_dir, server) = server_with(ServerConfig { max_body_bytes: 1000, ..defaults() });
     let body = produce_body(&"AAAA".repeat(300));
