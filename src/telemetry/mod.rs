@@ -22,6 +22,4 @@ pub use metrics::{
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
 pub(crate) use traces::{HttpExport, retry_policy};
-pub use traces::{
-    SPANS, TraceContext, Traces, TracesResource, continue_from, note_answer, pass_on, request_span,
-};
+pub use traces::{SPANS, TraceContext, Traces, continue_from, note_answer, pass_on, request_span};

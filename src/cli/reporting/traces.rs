@@ -14,7 +14,7 @@ use tower::ServiceExt;
 use self::variables::{Destination, Protocol, Variables};
 use crate::net::Transport;
 use crate::security::tls::{Alpn, ClientTls, ClientTlsOptions, system_ca_bundle};
-use crate::telemetry::{HttpExport, TracesResource, retry_policy};
+use crate::telemetry::{HttpExport, retry_policy};
 
 pub(crate) use crate::telemetry::{SPANS, Traces};
 
@@ -37,12 +37,7 @@ pub(crate) fn start() -> TracesSetup {
         }
     };
     let mut warnings = variables.not_followed();
-    let resource = if variables.name_the_service() {
-        TracesResource::FromEnvironment
-    } else {
-        TracesResource::Named("proglog")
-    };
-    let started = Traces::start_with(resource, || exporter(&destination));
+    let started = Traces::start_with(variables.service_name(), || exporter(&destination));
     let traces = started.inspect_err(|reason| warnings.push(without_traces(&reason.to_string())));
     TracesSetup { traces: traces.ok(), warnings }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use opentelemetry::trace::TracerProvider;
 use opentelemetry_otlp::{RetryPolicy, SpanExporter};
 use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::resource::{EnvResourceDetector, TelemetryResourceDetector};
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use tokio::runtime::{Builder, Runtime};
 use tracing::level_filters::LevelFilter;
@@ -34,12 +35,13 @@ pub struct Traces {
 
 impl Traces {
     /// Starts to export spans with the exporter that a closure creates. The closure is called within the runtime on
-    /// which the exporter's connections run.
+    /// which the exporter's connections run. Without `service_name`, the service is `proglog` unless
+    /// `OTEL_RESOURCE_ATTRIBUTES` has a `service.name`.
     ///
     /// # Errors
     /// The closure failed, or the system can't start a thread.
     pub(crate) fn start_with<E: From<io::Error>>(
-        resource: TracesResource<'_>,
+        service_name: Option<&str>,
         exporter: impl FnOnce() -> Result<SpanExporter, E>,
     ) -> Result<Traces, E> {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
@@ -47,11 +49,14 @@ impl Traces {
             let _within = runtime.enter();
             exporter()?
         };
-        let builder = Resource::builder();
-        let resource = match resource {
-            TracesResource::Named(service) => builder.with_service_name(service.to_owned()),
-            TracesResource::FromEnvironment => builder,
-        };
+        // Later attributes replace earlier ones.
+        let mut resource = Resource::builder_empty()
+            .with_service_name("proglog")
+            .with_detector(Box::new(TelemetryResourceDetector))
+            .with_detector(Box::new(EnvResourceDetector::new()));
+        if let Some(name) = service_name {
+            resource = resource.with_service_name(name.to_owned());
+        }
         let provider = SdkTracerProvider::builder()
             .with_resource(resource.build())
             .with_batch_exporter(exporter)
@@ -99,13 +104,4 @@ impl Debug for Traces {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str("Traces")
     }
-}
-
-/// The name of the process in traces.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TracesResource<'a> {
-    /// This name, unless the environment has another.
-    Named(&'a str),
-    /// The name in `OTEL_SERVICE_NAME` or `OTEL_RESOURCE_ATTRIBUTES`.
-    FromEnvironment,
 }

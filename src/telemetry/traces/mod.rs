@@ -6,7 +6,7 @@ mod http_export;
 mod span;
 
 pub use context::{TraceContext, continue_from, pass_on};
+pub use export::Traces;
 pub(crate) use export::retry_policy;
-pub use export::{Traces, TracesResource};
 pub(crate) use http_export::HttpExport;
 pub use span::{SPANS, note_answer, request_span};

@@ -25,13 +25,17 @@ fn serve(dir: &TempDir, collector: SocketAddr) -> Serving {
 
 /// Starts a server with these variables, each after `OTEL_EXPORTER_OTLP_`.
 fn serve_with(dir: &TempDir, variables: &[(&str, &str)]) -> Serving {
+    Serving::start(&mut command(dir, variables))
+}
+
+fn command(dir: &TempDir, variables: &[(&str, &str)]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
     command.args(["serve", "--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0", "-d"]);
     command.arg(dir.path().join("log"));
     for (name, value) in variables {
         command.env(format!("OTEL_EXPORTER_OTLP_{name}"), value);
     }
-    Serving::start(&mut command)
+    command
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -71,6 +75,25 @@ async fn an_append_is_traced_from_the_caller_to_the_disk() {
         assert!(child.start_time_unix_nano >= parent.start_time_unix_nano);
     }
     assert!(collector.services().iter().all(|name| name.contains("proglog")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_service_name_renames_the_service() {
+    for (name, attributes, expected) in [
+        ("", "deployment.environment=prod", "proglog"),
+        ("", "a=b,service.name=orders", "orders"),
+        ("shop", "service.name=orders", "shop"),
+    ] {
+        let (collector, address) = Collector::start().await;
+        let dir = tempfile::tempdir().expect("a directory");
+        let mut command = command(&dir, &[("ENDPOINT", &format!("http://{address}"))]);
+        command.env("OTEL_SERVICE_NAME", name).env("OTEL_RESOURCE_ATTRIBUTES", attributes);
+        let serving = Serving::start(&mut command);
+        assert_eq!(send_with(serving.http, "POST", "/v1/records", "").await.status, 201);
+        tokio::task::spawn_blocking(move || serving.stop(Signal::TERM)).await.expect("it stops");
+        let services = collector.services();
+        assert!(services[0].contains(&format!("({expected:?})")), "{attributes}: {services:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

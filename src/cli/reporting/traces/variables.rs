@@ -35,12 +35,8 @@ const OF_EXPORTER: [&str; 9] = [
 ];
 
 /// Variables whose numbers the library reads. It ignores those that are invalid.
-const NUMBERS: [&str; 4] = [
-    "OTEL_BSP_SCHEDULE_DELAY",
-    "OTEL_BSP_MAX_QUEUE_SIZE",
-    "OTEL_BSP_MAX_EXPORT_BATCH_SIZE",
-    "OTEL_BSP_EXPORT_TIMEOUT",
-];
+const NUMBERS: [&str; 3] =
+    ["OTEL_BSP_SCHEDULE_DELAY", "OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE"];
 
 const SAMPLERS: [&str; 6] = [
     "always_on",
@@ -202,10 +198,8 @@ impl Variables {
         }
     }
 
-    pub(super) fn name_the_service(&self) -> bool {
-        ["OTEL_SERVICE_NAME", "OTEL_RESOURCE_ATTRIBUTES"]
-            .iter()
-            .any(|name| self.get(name).is_some())
+    pub(super) fn service_name(&self) -> Option<&str> {
+        self.get("OTEL_SERVICE_NAME")
     }
 
     /// A sentence for each variable about traces that has no effect.
