@@ -2,8 +2,7 @@
 
 use super::Target;
 use crate::cli::reporting::failure::Failure;
-use crate::log::node::replica::Ballast;
-use crate::log::{Change, TransactionChange};
+use crate::log::{Ballast, Change, TransactionChange};
 use crate::text::transaction_summary::TransactionSummary;
 
 impl Target {

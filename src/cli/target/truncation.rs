@@ -9,10 +9,9 @@ use super::scans::ScanRequest;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
-use crate::log::node::replica::Ballast;
 use crate::log::{
-    Eviction, Log, LogConfig, LogEntry, LogError, LogName, Offset, RemovalFacts, RemovalKind,
-    RemovalPlan, SegmentInfo, SegmentSize, counted_for_hold,
+    Ballast, Eviction, Log, LogConfig, LogEntry, LogError, LogName, Offset, RemovalFacts,
+    RemovalKind, RemovalPlan, SegmentInfo, SegmentSize, counted_for_hold,
 };
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::remedy::warn_of_lost_start;

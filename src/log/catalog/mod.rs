@@ -12,6 +12,7 @@
 //! - `bucket`: the server's own manifests, and the evicted records of a log
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
+//! - `ballast`: disk space that is reserved for the changes which free a full disk
 //! - `copy_marks`: the files in that folder which say whether the directory is a copy
 //! - `checkpoint`, `cached`: the file in which a cluster node keeps it, and how readers avoid parsing that again
 //! - `baseline`, `waiting`: the records that count less towards a size limit, or nothing yet
@@ -24,6 +25,7 @@
 //! - A directory is removed only if the catalog marks its id as deleted.
 
 pub(crate) mod access;
+mod ballast;
 mod baseline;
 mod bucket;
 mod cached;
@@ -60,6 +62,7 @@ mod transaction;
 mod version;
 mod waiting;
 
+pub(crate) use ballast::Ballast;
 pub(crate) use baseline::{Baseline, Baselines};
 pub(crate) use bucket::{BucketState, Eviction, ObjectId};
 pub(crate) use change::{Change, Edit, GroupChange, OffsetUpdate};

@@ -15,7 +15,6 @@
 //! - `lost_files`: files and directories that vanish while the node runs
 //! - `lost_dirs`: whether the missing directory of a log may be created, and the log repaired
 //! - `scrub`: damage in the WAL, and in the other files that the next start needs
-//! - `ballast`: disk space that is reserved, so that the node can still work on a full disk
 //! - `packing`: compressing and compacting the segments that the checkpoint covers
 //! - `damaged_log`, `candidates`, `claim`: opening a damaged log, and the segments that peers have to confirm
 //! - `repair`: writing a damaged segment anew, with the help of peers
@@ -33,7 +32,6 @@
 
 mod applied_log;
 mod apply;
-mod ballast;
 mod candidates;
 mod checkpointing;
 mod claim;
@@ -69,7 +67,6 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 pub(crate) use self::applied_log::AppliedLog;
-pub(crate) use self::ballast::Ballast;
 use self::claim::Candidates;
 pub(crate) use self::claim::{Claim, Confirmation};
 pub(crate) use self::compressed_round::compress_round;
@@ -83,7 +80,7 @@ use crate::locks::{Mutex, MutexGuard};
 pub(crate) use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName, Recovery};
-use crate::log::catalog::{Catalog, LogEntry, LogSettings, LogsFolder};
+use crate::log::catalog::{Ballast, Catalog, LogEntry, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::handles::open_logs::OpenLogs;
 use crate::log::log::producers::ProducerBudget;

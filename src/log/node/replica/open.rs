@@ -6,7 +6,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::applied_log::AppliedLog;
-use super::ballast::Ballast;
 use super::config::{READ_BYTES, ReplicaConfig};
 use super::cut_back::roll_back;
 use super::damaged_log::{check_segments, has_peers};
@@ -22,7 +21,7 @@ use crate::log::base::system::fs::FileSystem;
 use crate::log::base::system::overlap::overlap_syncs;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{EntryId, LogError, LogId};
-use crate::log::catalog::{Checkpoint, LogsFolder, SharedCatalog};
+use crate::log::catalog::{Ballast, Checkpoint, LogsFolder, SharedCatalog};
 use crate::log::checking::{losses, replacement, replica as checks};
 use crate::log::handles::open_logs::OpenLogs;
 use crate::log::log::producers::ProducerBudget;

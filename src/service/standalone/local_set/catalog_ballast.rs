@@ -6,8 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::log::node::replica::Ballast;
-use crate::log::{CatalogFile, Change, Changed, LogError, TransactionChange};
+use crate::log::{Ballast, CatalogFile, Change, Changed, LogError, TransactionChange};
 
 /// The ballast has room for a new copy of the catalog, and at least this much more.
 const SPARE_BYTES: u64 = 256 << 10;

@@ -4,11 +4,12 @@
 
 use std::path::PathBuf;
 
+use super::file::CatalogFile;
+use super::folder::LogsFolder;
 use crate::locks::Mutex;
 use crate::log::base::system::dir::{LogDir, RAFT_DIR};
 use crate::log::base::system::fs::{self, Access};
 use crate::log::base::types::LogError;
-use crate::log::catalog::{CatalogFile, LogsFolder};
 
 const N_FILES: u64 = 16;
 
@@ -25,7 +26,7 @@ pub(crate) struct Ballast {
 }
 
 impl Ballast {
-    pub(super) fn of(root: &LogDir) -> Ballast {
+    pub(in crate::log) fn of(root: &LogDir) -> Ballast {
         let dir = LogDir { path: root.path.join(RAFT_DIR).join("ballast"), ..root.clone() };
         Ballast { folder: LogsFolder::of(root), dir, is_whole: Mutex::new(false) }
     }
@@ -77,7 +78,7 @@ impl Ballast {
     }
 
     /// Like [`Ballast::retry`], but may also remove the files that are reserved for checkpoints.
-    pub(super) fn retry_checkpoint<T>(
+    pub(in crate::log) fn retry_checkpoint<T>(
         &self,
         write: impl FnMut() -> Result<T, LogError>,
     ) -> Result<T, LogError> {
