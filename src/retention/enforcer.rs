@@ -106,6 +106,11 @@ impl Default for RetentionEnforcer {
 }
 
 impl RetentionEnforcer {
+    /// Makes the next tick check the log.
+    pub(super) const fn end_pause(&mut self) {
+        self.last_check = None;
+    }
+
     /// Checks the log if the pause is over, or if it has new limits, a new segment or more to remove by size.
     pub(crate) fn tick(
         &mut self,

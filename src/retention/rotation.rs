@@ -135,6 +135,11 @@ impl<'a> Rotation<'a> {
     /// Compresses and removes what is due. A failure is only a warning, since the service has to go on.
     pub(crate) fn run_round(&mut self) {
         let Some(plan) = self.plan() else { return };
+        self.files.reader.reserve_for_hold(&self.files.name);
+        if self.appender.lacks_space() {
+            // A hold may have moved, and the service is waiting.
+            self.enforcer.end_pause();
+        }
         self.limit_active_segment(&plan);
         // What has expired needn't be compressed, and its space may be needed for the rest.
         self.remove(&plan, false);

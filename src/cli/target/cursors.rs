@@ -96,7 +96,7 @@ impl Target {
                     dir.refreshed(log)?.sync_before(update.offset)?;
                     cursors.push((log.name.clone(), log.id, update.clone()));
                 }
-                catalog.file.change(Change::SetCursors(cursors))?;
+                catalog.change_cursors(&Change::SetCursors(cursors))?;
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {

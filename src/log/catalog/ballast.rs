@@ -1,11 +1,13 @@
 //! The ballast: files that hold no data, and only reserve some disk space and inodes. When the disk is completely full,
 //! they are removed one by one, so that the node can still vote, commit a deletion, and take the checkpoint that frees
-//! space. A standalone server has a ballast, too, so that it can still end transactions.
+//! space. A standalone directory may have a ballast, too, so that a server can still end transactions, and a reader can
+//! still move the hold that keeps a pipe waiting.
 
 use std::path::PathBuf;
 
 use super::file::CatalogFile;
 use super::folder::LogsFolder;
+use super::state::Catalog;
 use crate::locks::Mutex;
 use crate::log::base::system::dir::{LogDir, RAFT_DIR};
 use crate::log::base::system::fs::{self, Access};
@@ -16,7 +18,10 @@ const N_FILES: u64 = 16;
 /// This many files are removed only for a checkpoint, because the node can't free any space without taking one.
 const N_FOR_CHECKPOINTS: u64 = 4;
 
-/// The folder `raft/ballast` of a node, or `logs/ballast` of a standalone server.
+/// The ballast of a catalog has room for a new copy of it, and at least this much more.
+const SPARE_BYTES: u64 = 256 << 10;
+
+/// The folder `raft/ballast` of a node, or `logs/ballast` of a standalone directory.
 #[derive(Debug)]
 pub(crate) struct Ballast {
     folder: LogsFolder,
@@ -31,11 +36,24 @@ impl Ballast {
         Ballast { folder: LogsFolder::of(root), dir, is_whole: Mutex::new(false) }
     }
 
-    /// The ballast of a standalone server, which lets it end transactions.
+    /// The ballast that makes room for a change of a standalone catalog.
     pub(crate) fn of_catalog(file: &CatalogFile) -> Ballast {
         let folder = file.folder.clone();
         let dir = LogDir { path: folder.dir.path.join("ballast"), ..folder.dir.clone() };
         Ballast { folder, dir, is_whole: Mutex::new(false) }
+    }
+
+    /// The size that the ballast of this catalog should have.
+    pub(crate) fn bytes_for(catalog: &Catalog) -> u64 {
+        let used_bytes = catalog.usage_bytes().0 + catalog.access().n_bytes() as u64;
+        (used_bytes + SPARE_BYTES).next_power_of_two()
+    }
+
+    /// Whether the files take `n_bytes`, whichever process has used them. The last one is the first to be removed, and
+    /// the last to be filled.
+    pub(in crate::log) fn has(&self, n_bytes: u64) -> bool {
+        let last = self.dir.fs.identify(&self.path(N_FILES - 1));
+        last.is_ok_and(|(_, len)| len >= n_bytes / N_FILES)
     }
 
     fn path(&self, number: u64) -> PathBuf {

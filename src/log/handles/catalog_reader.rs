@@ -12,8 +12,8 @@ use crate::log::base::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::base::types::Offset;
 use crate::log::base::types::{CatalogError, CorruptReason, Corruption, LogError, LogId, LogName};
 use crate::log::catalog::{
-    Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
-    SharedCatalog,
+    Ballast, Catalog, CatalogFile, Change, Changed, Cursor, CursorUpdate, Expected, LogEntry,
+    LogsFolder, SharedCatalog,
 };
 use crate::log::checking::dump::dump_outcomes;
 use crate::log::checking::finding::Finding;
@@ -269,7 +269,54 @@ impl CatalogReader {
         self.check_standalone()?;
         self.read(log)?.sync_before(update.offset)?;
         let change = Change::SetCursors(vec![(log.name.clone(), log.id, update)]);
-        Ok(self.file.change(change)?.pop().unwrap_or_default())
+        Ok(self.change_cursors(&change)?.pop().unwrap_or_default())
+    }
+
+    /// Sets or deletes cursors, durably. On a full disk, the ballast makes room if one of them has a hold, since the
+    /// held records may be what fills the disk.
+    pub(crate) fn change_cursors(&self, change: &Change) -> Changed {
+        let write = || self.file.change(change.clone());
+        match write() {
+            Err(error) if error.is_full_disk() && self.is_about_hold(change) => {
+                let changed = Ballast::of_catalog(&self.file).retry_keeping(0, write);
+                // The reader may need the ballast many times before a segment can go, so nobody else may get its space.
+                self.fill_ballast();
+                changed
+            }
+            changed => changed,
+        }
+    }
+
+    fn is_about_hold(&self, change: &Change) -> bool {
+        let Ok(catalog) = self.load() else { return false };
+        let holds = |log: &LogName, cursor: &str| {
+            catalog.get(log).is_ok_and(|log| log.cursor(cursor).is_some_and(|cursor| cursor.hold))
+        };
+        match change {
+            Change::SetCursors(updates) => {
+                updates.iter().any(|(log, _, update)| holds(log, &update.name))
+            }
+            Change::DeleteCursor { name, cursor, .. } => holds(name, cursor),
+            _ => false,
+        }
+    }
+
+    /// Reserves the space with which a hold can be moved on a full disk, if the log has a hold.
+    pub(crate) fn reserve_for_hold(&self, log: &LogName) {
+        if self.load().is_ok_and(|catalog| catalog.get(log).is_ok_and(|log| log.hold().is_some())) {
+            self.fill_ballast();
+        }
+    }
+
+    fn fill_ballast(&self) {
+        let Ok(catalog) = self.load() else { return };
+        let ballast = Ballast::of_catalog(&self.file);
+        let n_bytes = Ballast::bytes_for(&catalog);
+        if !ballast.has(n_bytes)
+            && let Err(error) = ballast.fill(n_bytes)
+        {
+            tracing::debug!(%error, "the ballast is incomplete");
+        }
     }
 
     /// Sets the cursors that lie beyond the end of a log back to that end, since their consumers would skip the next
@@ -345,7 +392,7 @@ impl CatalogReader {
         self.check_standalone()?;
         let name = log.name.clone();
         let cursor = cursor.to_owned();
-        self.file.change(Change::DeleteCursor { name, id: log.id, cursor, expected }).map(drop)
+        self.change_cursors(&Change::DeleteCursor { name, id: log.id, cursor, expected }).map(drop)
     }
 }
 

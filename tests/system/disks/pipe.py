@@ -55,7 +55,7 @@ def pipe(lines: bytes, *flags: str) -> Iterator[subprocess.Popen[bytes]]:
 
 def take_bytes(n_left: int = 0) -> None:
     """Writes as another program would, until only so much is free."""
-    with contextlib.suppress(OSError), open("disk/other", "wb", buffering=0) as file:
+    with contextlib.suppress(OSError), open("disk/other", "ab", buffering=0) as file:
         while True:
             file.write(bytes(4096))
     os.truncate("disk/other", os.path.getsize("disk/other") - n_left)
@@ -132,6 +132,31 @@ def check_a_pipe_says_what_to_do_if_one_segment_has_filled_the_disk() -> None:
         with pipe(new, "--retain-bytes=8MiB", "--compress") as process:
             assert process.wait(120) == 0, said()
         assert kept().endswith(new)
+
+
+def check_the_reader_of_a_hold_frees_a_pipe_whose_disk_has_no_block_left() -> None:
+    def run(*words: str) -> bytes:
+        return subprocess.check_output([BINARY, "-q", "-d", "disk/log", *words], stdin=subprocess.DEVNULL)
+
+    lines = requests(0, 6)
+    for release in ["read", "--cursor=shipper"], ["cursors", "delete", "shipper"]:
+        with small_disk(7):
+            run("append")
+            run("cursors", "set", "shipper", "0", "--hold")
+            with pipe(lines, "--retain-bytes=2MiB", "--batch-records=100") as process:
+                wait_until("the pipe waits", lambda: "waiting for free space" in said())
+                # These steps free no segment, and are more than the ballast has files.
+                shipped = b""
+                for _ in range(20):
+                    take_bytes()
+                    shipped += run("read", "--cursor=shipper", "--count=1")
+                take_bytes()
+                run(*release)
+                assert process.wait(120) == 0, said()
+            assert shipped.splitlines() == lines.splitlines()[:20]
+            assert lines.endswith(kept())
+            verify()
+        os.rmdir("disk")
 
 
 def check_expired_records_make_room_for_a_waiting_pipe() -> None:

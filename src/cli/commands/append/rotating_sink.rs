@@ -59,6 +59,8 @@ impl RotatingSink<'_> {
         log.keep_bounds();
         log.know_stores(&Default::default());
         let reader = CatalogReader::open(&context.root)?;
+        // The first batches may fill the disk before the first round has run.
+        reader.reserve_for_hold(&context.log);
         let shared =
             &Shared { context, has_signal: Arc::default(), lacks_space: AtomicBool::new(false) };
         let (rounds, requests) = sync_channel(0);

@@ -2,14 +2,11 @@
 //!
 //! An open transaction stops retention in its logs, so a disk that is full might otherwise stay so for good. An
 //! eviction needs changes of the catalog, too, and a revocation must not wait for free space. The ballast is the folder
-//! `logs/ballast`, which exists only once the server has had a transactional id or stored access, or evicts.
+//! `logs/ballast`, which a server creates only once it has had a transactional id or stored access, or evicts.
 
 use std::sync::Arc;
 
 use crate::log::{Ballast, CatalogFile, Change, Changed, LogError, TransactionChange};
-
-/// The ballast has room for a new copy of the catalog, and at least this much more.
-const SPARE_BYTES: u64 = 256 << 10;
 
 /// The catalog's file, and the space that is reserved for it.
 #[derive(Debug)]
@@ -62,8 +59,7 @@ impl CatalogBallast {
         else {
             return;
         };
-        let used_bytes = catalog.usage_bytes().0 + catalog.access().n_bytes() as u64;
-        let n_bytes = (used_bytes + SPARE_BYTES).next_power_of_two();
+        let n_bytes = Ballast::bytes_for(&catalog);
         if n_bytes > self.n_bytes {
             *self = CatalogBallast { n_bytes, ..CatalogBallast::of(Arc::clone(&self.file)) };
         }
