@@ -250,12 +250,19 @@ impl<'a> Rotation<'a> {
         let packed = log.pack_with(&options, &mut |_| {
             if appender.is_stopping() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
-        self.last_pass = Some((active, packed.is_err().then(Instant::now)));
+        // The pass has compressed all segments but the damaged ones, which no retry can help.
+        let has_met_damage = matches!(packed, Err(LogError::Corrupt(_)));
+        self.last_pass = Some((active, (packed.is_err() && !has_met_damage).then(Instant::now)));
 
         if let Err(error) = &packed
             && !self.has_failed_pass
         {
-            appender.warn(&format!("compression has failed, and will be retried: {error}"));
+            let outcome = if has_met_damage {
+                "a damaged segment stays uncompressed"
+            } else {
+                "compression has failed, and will be retried"
+            };
+            appender.warn(&format!("{outcome}: {error}"));
         }
         self.has_failed_pass = packed.is_err();
         packed.is_err_and(|error| error.is_full_disk()) && appender.lacks_space()
@@ -333,8 +340,13 @@ impl Files<'_> {
 }
 
 impl RetainedLog for Files<'_> {
+    /// A sealed segment that has lost all records has no age and no size, so it goes with the next one.
     fn segments(&self) -> Vec<SegmentInfo> {
-        self.log.segments()
+        let mut segments = self.log.segments();
+        let active = segments.pop();
+        segments.retain(|sealed| sealed.base_offset < sealed.next_offset);
+        segments.extend(active);
+        segments
     }
 
     fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {

@@ -322,11 +322,12 @@ impl LogSet {
 
     /// Like [`LogSet::get`], with the policy for lost segments that belongs to the purpose.
     pub(crate) fn get_for(&self, purpose: Purpose, name: &LogName) -> Result<Log, LogError> {
-        match self.get_by(name, LogSet::open_entry) {
+        let open = |entry: &LogEntry, config: LogConfig| self.open_settled(purpose, entry, config);
+        match self.get_by(name, open) {
             Err(LogError::Catalog(CatalogError::LogMissing { .. }))
                 if self.continue_after_lost_segments(purpose, name)? =>
             {
-                self.get_by(name, LogSet::open_entry)
+                self.get_by(name, open)
             }
             opened => opened,
         }
@@ -344,13 +345,13 @@ impl LogSet {
 
     /// Like [`LogSet::get`], for a caller that appends nothing. A backup can be continued afterwards.
     pub(crate) fn get_unsettled(&self, name: &LogName) -> Result<Log, LogError> {
-        self.get_by(name, LogSet::open_unsettled)
+        self.get_by(name, |entry, config| self.open_unsettled(Purpose::Append, entry, config))
     }
 
     fn get_by(
         &self,
         name: &LogName,
-        open: fn(&LogSet, &LogEntry, LogConfig) -> Result<Log, LogError>,
+        open: impl Fn(&LogEntry, LogConfig) -> Result<Log, LogError>,
     ) -> Result<Log, LogError> {
         if name.is_default() {
             let reason = "the default log is the directory itself";
@@ -358,7 +359,7 @@ impl LogSet {
         }
         let catalog = self.list()?;
         let entry = catalog.get(name)?;
-        let log = open(self, entry, entry.settings.apply_to(&self.config))?;
+        let log = open(entry, entry.settings.apply_to(&self.config))?;
         // Another process may have deleted it before the lock was taken.
         self.list()?.find(name, Some(entry.id))?;
         Ok(log)
@@ -366,7 +367,16 @@ impl LogSet {
 
     /// Opens a listed log for appends. A backup's log is settled first.
     pub(crate) fn open_entry(&self, entry: &LogEntry, config: LogConfig) -> Result<Log, LogError> {
-        let log = self.open_unsettled(entry, config.clone())?;
+        self.open_settled(Purpose::Serve, entry, config)
+    }
+
+    fn open_settled(
+        &self,
+        purpose: Purpose,
+        entry: &LogEntry,
+        config: LogConfig,
+    ) -> Result<Log, LogError> {
+        let log = self.open_unsettled(purpose, entry, config.clone())?;
         if !log.outcomes().is_backup() {
             return Ok(log);
         }
@@ -374,17 +384,18 @@ impl LogSet {
         // The open log keeps other writers out meanwhile.
         self.reader.settle([&current()?].into_iter())?;
         drop(log);
-        self.open_unsettled(&current()?, config)
+        self.open_unsettled(purpose, &current()?, config)
     }
 
     /// Opens a listed log as it is. It is never created: that would hand out its offsets again.
-    pub(in crate::log) fn open_unsettled(
+    fn open_unsettled(
         &self,
+        purpose: Purpose,
         entry: &LogEntry,
         config: LogConfig,
     ) -> Result<Log, LogError> {
         let dir = existing_dir(&self.file().folder, entry)?;
-        Log::open_listed(dir.fs, &dir.path, config, Some((&self.reader.shared, entry)))
+        Log::open_as(purpose, dir.fs, &dir.path, config, Some((&self.reader.shared, entry)))
     }
 }
 

@@ -39,13 +39,13 @@ impl Log {
 
         dir.remove_producers()?;
         // After a crash the end is unknown. The offsets that may never have had a record become a gap, not a loss.
-        let unknown = bounds.least_end()..bounds.safe_end();
-        if unknown.is_empty() {
-            create_empty_segment(dir, unknown.end)?;
-        } else {
-            write_gap(dir, unknown)?;
-        }
+        Log::continue_after_gap(dir, bounds.least_end()..bounds.safe_end())?;
         Ok(true)
+    }
+
+    /// Makes a closed log continue at the end of a gap, which may be empty.
+    pub(super) fn continue_after_gap(dir: &LogDir, gap: Range<Offset>) -> Result<(), LogError> {
+        if gap.is_empty() { create_empty_segment(dir, gap.end) } else { write_gap(dir, gap) }
     }
 
     /// Reads the bounds of a log that is being opened, and updates the `listing` if that changes a file.
@@ -84,13 +84,13 @@ impl Log {
         Ok(Some(closed))
     }
 
-    /// Takes over the bounds that opening has `found`. The file of a damaged log stays as it is, since it may be the
-    /// proof.
+    /// Takes over the bounds that opening has `found`. If damage stops the log, the file stays as it is, since it may
+    /// be the proof.
     pub(super) fn begin_bounds(&self, found: Option<Bounds>, has_file: bool) {
         let oldest = self.view.segments_start();
         let first = found.map_or(oldest, |found| found.first.min(oldest));
         *self.missing_start.lock() = first..oldest;
-        if !self.recovery.damage.is_empty() {
+        if self.permanent_rejection().is_some() {
             return;
         }
 

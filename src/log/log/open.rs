@@ -19,7 +19,7 @@ use crate::log::log::Log;
 use crate::log::segment::Lookup;
 use crate::log::single::bounds::{Bounds, create_empty_segment};
 use crate::log::single::opening::examine::{self, OtherWriter};
-use crate::log::single::opening::inventory::{ExpectedEnd, Purpose};
+use crate::log::single::opening::inventory::{ExpectedEnd, LossKind, Purpose};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 use crate::log::single::opening::segment_state::SegmentReport;
 use crate::log::single::reading::outcome_sources::OutcomeSources;
@@ -100,7 +100,8 @@ impl Log {
         Log::open_as(Purpose::Serve, fs, dir, config, listed)
     }
 
-    fn open_as(
+    /// Opens a standalone log. `listed` is as in [`Log::open_listed`].
+    pub(in crate::log) fn open_as(
         purpose: Purpose,
         fs: Arc<dyn FileSystem>,
         dir: &Path,
@@ -114,7 +115,11 @@ impl Log {
         // Again, since a node may have been created while this waited for the lock.
         RaftDir::reject_member(&dir)?;
         Log::continue_after_lost_segments(&dir, purpose, config.initial_offset)?;
-        let log = Log::recover(dir, lock, config, Role::Standalone)?;
+        let log = if purpose.tolerates(LossKind::Damage) {
+            Log::recover_by(dir, lock, config, Role::Standalone, recover_past_damage)?
+        } else {
+            Log::recover(dir, lock, config, Role::Standalone)?
+        };
         log.may_have_copy_time.store(true, Ordering::Relaxed);
         let (catalog, entry) = listed.unzip();
         log.adopt_catalog(&OutcomeWatch::new(&log.dir, catalog), entry)?;
@@ -249,9 +254,10 @@ impl Log {
         let resume = resume(&plan);
         let is_new = plan.kept.is_empty();
         let lost_end = plan.lost_end;
+        let passes_damage = plan.passes_damage;
         let ends_in_part_of_batch = plan.kept.last().is_some_and(|last| last.last.has_more);
         let view = Arc::new(open_view(&dir, &config, plan)?);
-        if is_new || may_lose_lock {
+        if is_new || may_lose_lock || passes_damage {
             lock.cover(&dir)?;
         }
 
@@ -262,7 +268,7 @@ impl Log {
         };
         let mut writer =
             Writer::new(dir.clone(), config.clone(), Arc::clone(&view), active, resume, role)?;
-        if let Some(damaged) = damaged(&dir, &recovery) {
+        if !passes_damage && let Some(damaged) = damaged(&dir, &recovery) {
             // Recovery has synced nothing. Sealed segments were synced when they were sealed.
             view.set_durable_offset(
                 view.segments().last().map_or(view.first_local(), |newest| newest.base),
@@ -361,6 +367,32 @@ fn recover_all(
     Ok(plan)
 }
 
+/// Like [`recover_all`], but lets a damaged log take appends. If its end is damaged or lost, it gets a new segment.
+/// The damaged ones stay as they are, and the offsets that are missing before the new one keep a loss known.
+fn recover_past_damage(
+    dir: &LogDir,
+    listing: Listing,
+    bounds: Option<Bounds>,
+    config: &LogConfig,
+) -> Result<RecoveryPlan, LogError> {
+    let mut plan = recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)?;
+    let expected = ExpectedEnd { bounds, purpose: Purpose::Rotate };
+    if let Some(gap) = expected.gap_after_damage(&plan) {
+        Log::continue_after_gap(dir, gap)?;
+        // With a segment after it, what looked like a torn tail is damage.
+        plan = recover_all(dir, dir.list()?, bounds, config, Names::MayBeUnsynced)?;
+    }
+
+    if !plan.recovery.damage.is_empty() && plan.has_intact_end() {
+        let Recovery { torn_tails, damage, .. } = &mut plan.recovery;
+        torn_tails.retain(|tail| damage.iter().all(|damage| damage.segment != tail.segment));
+        recover::apply(dir, &mut plan)?;
+        sync_names(dir, config, &plan)?;
+        plan.passes_damage = true;
+    }
+    Ok(plan)
+}
+
 /// Removes the indexes after a copy's last store, which a transfer leaves if it is cut short. The lost records can then
 /// be copied again. Those indexes stay unless the bounds prove the loss, too. Returns the new listing.
 fn remove_indexes_of_lost_end(dir: &LogDir, listing: Listing) -> Result<Listing, LogError> {
@@ -414,8 +446,7 @@ fn sync_names(dir: &LogDir, config: &LogConfig, plan: &RecoveryPlan) -> Result<(
 fn resume(plan: &RecoveryPlan) -> ResumePoint {
     let last_timestamp_us = plan.kept.iter().map(|segment| segment.last.timestamp_us).max();
     // An intact log that ends in a pack continues in a new segment.
-    let is_continued =
-        |last: &&SegmentReport| last.pack.is_none() || !plan.recovery.damage.is_empty();
+    let is_continued = |last: &&SegmentReport| last.pack.is_none() || !plan.takes_appends();
     let last = plan.kept.last().filter(is_continued);
     let (extent, index_len) = last.map(|last| (last.extent, last.index_len)).unwrap_or_default();
     ResumePoint { extent, index_len, last_timestamp_us: last_timestamp_us.unwrap_or(0) }
@@ -429,10 +460,10 @@ fn open_view(dir: &LogDir, config: &LogConfig, plan: RecoveryPlan) -> Result<Vie
         let first = writer::start_segment(dir, config, base)?;
         return Ok(View::new(&dir.path, vec![first], base, base));
     }
-    let is_intact = plan.recovery.damage.is_empty();
+    let takes_appends = plan.takes_appends();
     let view = plan.into_view(dir, || Lookup::Mapped);
     let mut segments = (*view.segments()).clone();
-    if let Some(last) = segments.pop().filter(|_| is_intact) {
+    if let Some(last) = segments.pop().filter(|_| takes_appends) {
         if last.pack.is_some() {
             let active = writer::start_segment(dir, config, last.next())?;
             segments.push(last);

@@ -10,7 +10,7 @@ use crate::log::base::format::compression::CAN_COMPRESS;
 use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::base::system::dir::SegmentFiles;
 use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{LogError, Offset};
+use crate::log::base::types::{CorruptReason, LogError, Offset};
 use crate::log::catalog::{CatalogFile, LogsFolder, StoredFeature};
 use crate::log::log::Log;
 use crate::log::log::producers::unserved;
@@ -111,7 +111,10 @@ impl Log {
         };
         let now_us = options.now_us.unwrap_or_else(unix_micros);
         let pass = PackPass::new(&self.dir, &self.view, options, now_us, control);
-        pass.run(&|inputs, new, pack| self.swap(inputs, new, pack))
+        // A pack would take the place of a segment with which it shares offsets.
+        let overlaps = self.recovery.damage.iter().filter(|it| it.reason == CorruptReason::Overlap);
+        pass.after(overlaps.map(|it| it.segment).max())
+            .run(&|inputs, new, pack| self.swap(inputs, new, pack))
     }
 
     /// How much of the log is packed. Reads no file.

@@ -48,6 +48,10 @@ impl Log {
         let limit = self.view.stable_offset().max(self.committed.first_local());
         self.save_unserved_producers(offset.min(limit));
         self.remove_below(offset.min(limit), &mut lock)?;
+        if !self.recovery.damage.is_empty() && self.permanent_rejection().is_none() {
+            // The list lacks an index without a store, and a segment whose offsets are all in another one.
+            self.remove_files_before_start(&mut lock)?;
+        }
         Ok(self.first_readable())
     }
 
@@ -111,7 +115,10 @@ impl Log {
 
     /// Removes the segments that [`Log::recover_copy`] has left out, oldest first.
     pub(in crate::log) fn remove_segments_before_hole(&self) -> Result<(), LogError> {
-        let mut lock = self.removing.lock();
+        self.remove_files_before_start(&mut self.removing.lock())
+    }
+
+    fn remove_files_before_start(&self, lock: &mut WriterLock) -> Result<(), LogError> {
         let start = self.view.segments_start();
         for files in self.dir.list()?.segments.into_iter().take_while(|files| files.base < start) {
             lock.pass_on(&self.dir, start, || self.dir.remove_segment(files))?;

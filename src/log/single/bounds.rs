@@ -71,6 +71,11 @@ impl Bounds {
         self.end.0 > 0
     }
 
+    /// Whether an empty segment with this base offset is the newest one of the log.
+    pub(in crate::log) fn ends_in(self, base: Offset) -> bool {
+        self.progress.map_or(self.end, |progress| progress.newest_base) == base
+    }
+
     /// The lowest end that the log may have had, if its newest segment had a record.
     pub(in crate::log) fn least_end(self) -> Offset {
         match self.progress {

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Child;
 
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, prlimit};
@@ -41,6 +41,11 @@ fn bases(dir: &Path) -> Vec<u64> {
     );
     bases.sort_unstable();
     bases
+}
+
+fn folder_of_app(place: &Place) -> PathBuf {
+    let folder = fs::read_dir(place.log().join("logs")).expect("a folder").flatten();
+    folder.map(|it| it.path()).find(|it| it.to_string_lossy().contains("/app@")).expect("a log")
 }
 
 /// A running `append`, and the service's end of its pipe.
@@ -284,9 +289,7 @@ fn what_can_not_be_kept_safely_is_refused() {
     let place = overfull("--retain-bytes 64KiB");
     place.run("logs create prices --compact").success();
     place.run("backup copy").success();
-    let folder = fs::read_dir(place.log().join("logs")).expect("a folder").flatten();
-    let app = folder.map(|it| it.path()).find(|it| it.to_string_lossy().contains("/app@"));
-    let own_folder = format!("-d {} append --retain-bytes 1", app.expect("a log").display());
+    let own_folder = format!("-d {} append --retain-bytes 1B", folder_of_app(&place).display());
     for (words, exit, reason) in [
         ("-d copy append --log app --rotate", 5, "is a backup"),
         ("-d copy append --retain-age 1ms", 5, "is a backup"),
@@ -403,6 +406,100 @@ fn the_next_pipe_waits_for_one_whose_input_never_ends() {
     place.run_with("append --rotate", b"new\n").success();
     assert_eq!(wait(&mut old.0).code(), Some(143));
     assert_eq!(place.run("read").success(), "old\nnew\n");
+}
+
+fn cut(path: &Path, n_left: impl Fn(u64) -> u64, refills: bool) {
+    let file = fs::File::options().write(true).open(path).expect("a file");
+    let len = file.metadata().expect("its length").len();
+    file.set_len(n_left(len)).expect("cut");
+    if refills {
+        file.set_len(len).expect("filled with zeros");
+    }
+}
+
+/// Damages the segment that has this path without its extension.
+fn damage(segment: &Path, kind: &str) {
+    let store = segment.with_extension("store");
+    let index = segment.with_extension("index");
+    match kind {
+        "zeros at the end" => cut(&store, |len| len - 200, true),
+        "only zeros" => cut(&store, |_| 0, true),
+        "cut" => cut(&store, |len| len - 200, false),
+        "emptied" => [store, index].iter().for_each(|path| cut(path, |_| 0, false)),
+        "no store" => fs::remove_file(store).expect("removed"),
+        _ => [store, index].iter().for_each(|path| fs::remove_file(path).expect("removed")),
+    }
+}
+
+/// Damages the segment that `choose` picks, and checks that a pipe goes on, and that retention ends the finding.
+fn check_pipe_after_damage(kind: &str, n_lines: u64, choose: fn(&[u64]) -> u64) {
+    let place = Place::new();
+    let append = format!("append {SMALL} --batch-records 50 --retain-bytes 128KiB");
+    place.run_with(&append, requests(0..n_lines).as_bytes()).success();
+    let segment = place.log().join(choose(&bases(&place.log())).to_string());
+    damage(&segment, kind);
+    let files = || ["store", "index"].map(|it| fs::read(segment.with_extension(it)).ok());
+    let damaged = files();
+
+    // The first start stores nothing, so its new segment stays empty.
+    for lines in [n_lines..n_lines, n_lines..n_lines + 1, n_lines + 1..n_lines + 2] {
+        let said = place.run_with(&append, requests(lines).as_bytes());
+        assert!(said.stderr.contains("the log is damaged"), "{kind}: {}", said.stderr);
+        said.success();
+    }
+    assert!(files() == damaged, "{kind}: the damaged segment has changed");
+    let later = requests(n_lines..n_lines + 2);
+    assert_eq!(place.run(&format!("read --offset {n_lines}")).success(), later, "{kind}");
+    assert!(place.run("read --skip-corrupt").stdout.ends_with(&later), "{kind}");
+    for command in ["verify", "read", "backup copy"] {
+        let said = place.run(command);
+        let has_hint =
+            ["--skip-corrupt", "--accept-loss"].iter().any(|it| said.stderr.contains(it));
+        assert!(said.exit == Some(3) && has_hint, "{kind}, {command}: {}", said.stderr);
+    }
+    assert_eq!(place.run_with("append", b"line\n").exit, Some(3), "{kind}");
+
+    let said = place.run_with(&append, requests(n_lines + 2..2000).as_bytes());
+    assert_eq!(said.stderr.lines().count(), 1, "{kind}: {}", said.stderr);
+    place.run("verify").success();
+    assert!(requests(0..2000).ends_with(&place.run("read").success()), "{kind}");
+}
+
+#[test]
+fn a_pipe_continues_at_the_saved_end_of_its_only_damaged_segment() {
+    for kind in ["zeros at the end", "only zeros", "cut", "emptied", "no store"] {
+        check_pipe_after_damage(kind, 50, |bases| bases[0]);
+    }
+}
+
+#[test]
+fn a_pipe_continues_after_a_damaged_or_missing_segment_among_others() {
+    for kind in ["cut", "no store", "no files"] {
+        check_pipe_after_damage(kind, 400, |bases| bases[1]);
+        check_pipe_after_damage(kind, 400, |bases| bases[bases.len() - 1]);
+    }
+}
+
+#[test]
+fn a_killed_pipe_continues_after_a_gap_if_its_end_is_damaged() {
+    for kind in ["only zeros", "no files"] {
+        let place = Place::new();
+        place.run("logs create app --segment-bytes 16KiB --compress").success();
+        let append = "append --log app --rotate --batch-records 50 --print-offsets";
+        let mut pipe = Pipe(place.start(append));
+        pipe.store(&place, " --log app", &requests(0..330));
+        signal(&pipe.0, Signal::KILL);
+        wait(&mut pipe.0);
+        let folder = folder_of_app(&place);
+        damage(&folder.join(bases(&folder).pop().expect("a segment").to_string()), kind);
+
+        let offset: u64 = place.run_with(append, b"new\n").success().trim().parse().expect("one");
+        assert!((10_000_100..=10_000_330).contains(&offset), "{kind}: {offset}");
+        assert_eq!(place.run("read --log app --tail 1").success(), "new\n");
+        assert_eq!(place.run("verify").exit, Some(3));
+        place.run("repair --log app --yes --accept-loss").success();
+        assert!(place.run("read --log app").success().ends_with("new\n"));
+    }
 }
 
 #[test]

@@ -33,7 +33,7 @@ const CHECKS: [(&str, &str); 9] = [
 /// The rows for the writers, which a copy doesn't have.
 const WRITERS: [(&str, &str); 3] = [
     ("append LOG", "0 0 3 3 0"),
-    ("append --rotate LOG", "0 0 3 3 3"),
+    ("append --rotate LOG", "0 0 0 0 0"),
     ("append --server ADDR LOG", "0 0 3 3 3"),
 ];
 

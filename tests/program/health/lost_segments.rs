@@ -90,7 +90,6 @@ fn a_log_that_has_lost_all_segments_continues_at_its_end_after_a_repair() {
     stop(server);
     for log in LOGS {
         assert_eq!(place.run(&format!("verify --log {log}")).exit, Some(3), "{log}");
-        assert_eq!(append(&place, &format!("--rotate --log {log}"), 1).exit, Some(3), "{log}");
         place.run(&format!("repair --yes --accept-loss --log {log}")).success();
         assert_eq!(append(&place, &format!("--log {log}"), 1).success(), "6\n");
     }

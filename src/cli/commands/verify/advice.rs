@@ -1,5 +1,6 @@
 //! What can be done about the findings of `verify`, the cheapest way first.
 
+use std::mem;
 use std::path::Path;
 
 use super::checked::Checked;
@@ -16,6 +17,8 @@ pub(super) struct Advice {
     standalone: RestoreAdvice,
     of_lone_node: RestoreAdvice,
     notes: Vec<String>,
+    /// Whether a note says how to read past damage. One log serves as the example.
+    has_named_read: bool,
     /// How a node comes to repair its logs, and what to do if it doesn't.
     node_repair: Vec<String>,
     last_resort: Option<String>,
@@ -102,12 +105,21 @@ impl Advice {
     }
 
     fn add_standalone(&mut self, report: &Report, of_log: &Context, of_checked: &Context) {
-        use FindingKind::{CorruptRecord, MissingRecords, RevivedKeys};
+        use FindingKind::{CorruptRecord, MissingRecords, MissingStore, RevivedKeys};
         if !has_only(report, &[RevivedKeys]) {
             self.standalone.add(&of_log.log, has_only(report, &[CorruptRecord, MissingRecords]));
             self.note(of_checked.complete("`proglog repair` shows what else can be done"));
         }
         let oldest = report.lowest_offset;
+        let stops_reads = |it: &Finding| {
+            [CorruptRecord, MissingRecords, MissingStore].contains(&it.kind) && it.offset >= oldest
+        };
+        if report.findings.iter().any(stops_reads) && !mem::replace(&mut self.has_named_read, true)
+        {
+            self.note(of_log.complete(
+                "`proglog read --skip-corrupt` prints the intact records, also those after the damage",
+            ));
+        }
         if report.findings.iter().any(|it| it.kind == MissingRecords && it.offset < oldest) {
             self.note(of_log.complete(&format!(
                 "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` accepts that. \

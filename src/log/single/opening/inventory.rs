@@ -17,6 +17,7 @@ use crate::log::base::system::dir::{BOUNDS_FILE, LogDir, SegmentFiles};
 use crate::log::base::types::{
     CorruptReason, Corruption, DEFAULT_GAP_OFFSETS, LogError, Offset, Recovery,
 };
+use crate::log::index::ENTRY_BYTES;
 use crate::log::single::bounds::{Bounds, lost_start_damage};
 
 /// Why a log is opened.
@@ -26,32 +27,37 @@ pub(crate) enum Purpose {
     Read,
     /// A plain `append`, the library, and the commands that change a directory.
     Append,
-    /// A server, and `append --rotate`. They remove old segments themselves, so nobody else has a reason to.
+    /// A server. It removes old segments itself, so nobody else has a reason to.
     Serve,
+    /// `append --rotate`, whose service can't run while the log rejects its lines.
+    Rotate,
     /// `verify`, `info`, `dump-index --check` and the lists of logs, which report a loss. Also `repair` and `promote`,
     /// which need `--accept-loss` for it.
     Check,
 }
 
-/// The losses that some command tolerates. A missing segment between two others is damage for all commands, and so is
-/// the lost end of any other log.
+/// The losses that some command tolerates.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) enum LossKind {
     Start,
     AllSegments,
     /// The end of an unfinished copy, which may not have got there yet.
     UnfinishedEnd,
+    /// All else: a damaged segment, a missing one between two others, and the lost end of any other log.
+    Damage,
 }
 
 impl Purpose {
     /// Whether a command works despite a loss. The table has no wildcard, so a new purpose has to fill in its row.
     pub(in crate::log) const fn tolerates(self, loss: LossKind) -> bool {
-        use LossKind::{AllSegments, Start, UnfinishedEnd};
-        use Purpose::{Append, Check, Read, Serve};
+        use LossKind::{AllSegments, Damage, Start, UnfinishedEnd};
+        use Purpose::{Append, Check, Read, Rotate, Serve};
         match (self, loss) {
             // People remove old segments by hand, and a clean-up job takes all segments of an idle log.
             (Read | Append | Serve, Start | UnfinishedEnd) | (Append, AllSegments) => true,
+            (Rotate, Start | AllSegments | UnfinishedEnd | Damage) => true,
             (Read | Serve, AllSegments) | (Check, Start | AllSegments | UnfinishedEnd) => false,
+            (Read | Append | Serve | Check, Damage) => false,
         }
     }
 }
@@ -184,9 +190,25 @@ impl ExpectedEnd {
         let has_lost_open_store =
             last.store_len == 0 && last.damage().is_some() && !last.was_closed();
         let is_lost = plan.lost_end.is_some() || has_lost_open_store;
-        let is_known = self.bounds.is_some_and(|bounds| bounds.has_end() && bounds.end >= end);
         let gap = end..Offset(end.0.checked_add(DEFAULT_GAP_OFFSETS)?);
-        (is_lost && !is_known).then_some(gap)
+        (is_lost && !self.is_saved(end)).then_some(gap)
+    }
+
+    /// The gap after which a checked log can continue without a repair, if its newest segment can't take appends. The
+    /// gap is empty if a clean close shows the log's end.
+    pub(in crate::log) fn gap_after_damage(self, plan: &RecoveryPlan) -> Option<Range<Offset>> {
+        let last = plan.kept.last().filter(|_| !plan.has_intact_end())?;
+        // The damaged segment keeps its name, even if it has no record.
+        let end = plan.lost_end.or(plan.stored_end())?.max(last.base().next());
+        // The index of a pack has one entry, however many offsets it had.
+        let is_indexed = last.next() == end && last.was_closed() && last.index_len > ENTRY_BYTES;
+        let width = if is_indexed || self.is_saved(end) { 0 } else { DEFAULT_GAP_OFFSETS };
+        Some(end..Offset(end.0.checked_add(width)?))
+    }
+
+    /// Whether the bounds show that the log has given out no offset from `end` on.
+    fn is_saved(self, end: Offset) -> bool {
+        self.bounds.is_some_and(|bounds| bounds.has_end() && bounds.end >= end)
     }
 
     /// A node's checkpoint says where its logs end.

@@ -4,7 +4,7 @@
 //! of them together, and [`apply`] changes files. Readers need only the first two. `docs/internals/format-segments.md`,
 //! "Crash recovery", specifies the rules.
 //!
-//! Invariant: only bytes that were never acknowledged are truncated. If anything is damaged, no file is changed.
+//! Invariant: only bytes that were never acknowledged are truncated. No file of a damaged segment is changed.
 
 use std::io;
 use std::mem;
@@ -25,6 +25,7 @@ use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{ENTRY_BYTES, Entry, EntryWriter};
 use crate::log::segment::pack::{Pack, rewrite};
 use crate::log::segment::{Lookup, corruption};
+use crate::log::single::bounds::Bounds;
 use crate::log::single::reading::view::View;
 
 /// Recovery's decisions for all segments of a log.
@@ -41,9 +42,23 @@ pub(in crate::log) struct RecoveryPlan {
     pub(in crate::log) recovery: Recovery,
     /// Where the log has to end, if its newest records are missing.
     pub(in crate::log) lost_end: Option<Offset>,
+    /// Whether the log continues after its damage.
+    pub(in crate::log) passes_damage: bool,
 }
 
 impl RecoveryPlan {
+    pub(in crate::log) fn takes_appends(&self) -> bool {
+        self.recovery.damage.is_empty() || self.passes_damage
+    }
+
+    /// Whether the log ends with a segment that has no damage, and shares no offset with another one.
+    pub(in crate::log) fn has_intact_end(&self) -> bool {
+        let is_intact = |last: &SegmentReport| {
+            last.damage().is_none() && self.first_visible.last() == Some(&last.base())
+        };
+        self.lost_end.is_none() && self.kept.last().is_some_and(is_intact)
+    }
+
     /// The offsets that are missing between a kept segment and the next one.
     pub(in crate::log) fn gap_behind(&self, number: usize) -> Option<Range<Offset>> {
         let next_base = self.kept.get(number + 1).map(SegmentReport::base).or(self.lost_end)?;
@@ -95,7 +110,7 @@ pub(in crate::log) fn make_plan(dir: &LogDir, segments: Vec<SegmentReport>) -> R
             continue;
         }
         let expected = next.unwrap_or(segment.base());
-        if segment.is_empty() && is_leftover(&segment, expected, &plan.kept) {
+        if segment.is_empty() && is_leftover(dir, &segment, expected, &plan.kept) {
             plan.recovery.removed_segments.push(segment.base());
             plan.leftovers.push(segment.files);
             continue;
@@ -115,7 +130,12 @@ pub(in crate::log) fn make_plan(dir: &LogDir, segments: Vec<SegmentReport>) -> R
 /// Whether a crash left this empty segment. The Go original starts a segment before it has written the previous one.
 /// Proglog starts one only when the previous one is durable, so an empty segment that starts too high then means that
 /// records are missing.
-fn is_leftover(segment: &SegmentReport, expected: Offset, before: &[SegmentReport]) -> bool {
+fn is_leftover(
+    dir: &LogDir,
+    segment: &SegmentReport,
+    expected: Offset,
+    before: &[SegmentReport],
+) -> bool {
     if !segment.files.has_store {
         return true;
     }
@@ -123,8 +143,11 @@ fn is_leftover(segment: &SegmentReport, expected: Offset, before: &[SegmentRepor
     // All that a lost pack leaves is an index of one entry, however many offsets it had.
     let may_be_pack =
         |last: &SegmentReport| last.damage().is_some() && last.index_len == ENTRY_BYTES;
-    let may_be_ours = last.is_some_and(|last| last.last.checksummed || may_be_pack(last));
-    segment.base() != expected && (segment.base() < expected || !may_be_ours)
+    // If no record before it has survived, only the bounds show who has started it.
+    let is_in_bounds = || matches!(Bounds::load(dir), Ok(Some(it)) if it.ends_in(segment.base()));
+    let may_be_ours =
+        || last.is_some_and(|last| last.last.checksummed || may_be_pack(last)) || is_in_bounds();
+    segment.base() != expected && (segment.base() < expected || !may_be_ours())
 }
 
 fn misplaced(

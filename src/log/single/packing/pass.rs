@@ -56,7 +56,7 @@ pub(in crate::log) struct PackPass<'a> {
     packed: Packed,
     /// The size of the pack that is being written.
     temporary_bytes: u64,
-    /// The base offset of the last segment in which a compaction has met damage.
+    /// The base offset of the last segment in which a compaction has met damage, or that overlaps another one.
     damaged: Option<Offset>,
 }
 
@@ -108,6 +108,11 @@ impl<'a> PackPass<'a> {
             temporary_bytes: 0,
             damaged: None,
         }
+    }
+
+    /// Leaves the segments up to the one at `damaged` as they are.
+    pub(in crate::log) fn after(self, damaged: Option<Offset>) -> PackPass<'a> {
+        PackPass { damaged, ..self }
     }
 
     /// Runs the pass. It starts again from step 1 after the kinds of failure that another attempt can get past.
