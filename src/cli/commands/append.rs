@@ -11,6 +11,8 @@ mod inputs;
 mod log_notes;
 mod long_lines;
 mod parallel;
+mod pipe_input;
+mod pipe_state;
 mod pipeline;
 mod placement;
 mod record_fault;

@@ -20,7 +20,7 @@ pub(crate) fn survive_file_size_limit() -> Result<(), Failure> {
 }
 
 /// Signals within this time count as one: `timeout` sends its signal to the command, and again to its process group.
-const TOGETHER: Duration = Duration::from_millis(250);
+pub(crate) const TOGETHER: Duration = Duration::from_millis(250);
 
 /// A flag that the first SIGINT or SIGTERM sets. A later one kills the process.
 pub(crate) fn stop_flag() -> Result<Arc<AtomicBool>, Failure> {
@@ -35,6 +35,16 @@ pub(crate) fn stop_flag() -> Result<Arc<AtomicBool>, Failure> {
 /// Calls `stop` on a new thread with the first signal that asks the program to stop. A later one kills the process.
 pub(crate) fn on_stop(stop: impl FnOnce(i32) + Send + 'static) -> Result<(), Failure> {
     watch(&stop_signals(), stop).map_err(|error| failed(&error))
+}
+
+/// Calls `handle` on a new thread for each of these signals, which lose their default effect.
+pub(crate) fn on_each(
+    signals: &[i32],
+    handle: impl FnMut(i32) + Send + 'static,
+) -> Result<(), Failure> {
+    let mut arriving = Signals::new(signals).map_err(|error| failed(&error))?;
+    let started = thread::Builder::new().spawn(move || arriving.forever().for_each(handle));
+    started.map(drop).map_err(|error| failed(&error))
 }
 
 /// The signals that ask the program to stop: SIGINT and SIGTERM, and SIGQUIT and SIGHUP unless they are ignored.

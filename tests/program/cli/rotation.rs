@@ -4,6 +4,9 @@ use std::fs;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::Child;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Instant;
 
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, prlimit};
 
@@ -351,23 +354,32 @@ fn all_pieces_of_a_line_get_its_key() {
     }
 }
 
-/// Starts a pipe whose files can't grow beyond 16 KiB, and gives it more.
-fn waiting_for_space(place: &Place) -> Pipe {
+/// A pipe that has stored its first line.
+fn started(place: &Place) -> Pipe {
     let mut pipe = Pipe(place.start("append --rotate --fsync never"));
     pipe.store(place, "", &requests(0..1));
+    pipe
+}
+
+/// Keeps the files of such a pipe from growing beyond 16 KiB, and gives it more.
+fn fill_disk(pipe: &mut Pipe) {
     let limit = Rlimit { current: Some(16 * KIB), ..getrlimit(Resource::Fsize) };
     prlimit(Some(Pid::from_child(&pipe.0)), Resource::Fsize, limit).expect("a limit");
     pipe.send(&requests(1..400));
     pipe.wait_for("waiting for free space");
-    pipe
+}
+
+fn free_disk(pipe: &Pipe) {
+    let unlimited = getrlimit(Resource::Fsize);
+    prlimit(Some(Pid::from_child(&pipe.0)), Resource::Fsize, unlimited).expect("no limit");
 }
 
 #[test]
 fn a_full_disk_makes_the_pipe_wait() {
     let place = Place::new();
-    let pipe = waiting_for_space(&place);
-    let unlimited = getrlimit(Resource::Fsize);
-    prlimit(Some(Pid::from_child(&pipe.0)), Resource::Fsize, unlimited).expect("no limit");
+    let mut pipe = started(&place);
+    fill_disk(&mut pipe);
+    free_disk(&pipe);
     pipe.end().success();
     assert_eq!(place.run("read").success(), requests(0..400));
     place.run("verify").success();
@@ -376,36 +388,96 @@ fn a_full_disk_makes_the_pipe_wait() {
 #[test]
 fn a_signal_ends_that_wait_with_a_failure() {
     let place = Place::new();
-    let mut pipe = waiting_for_space(&place);
+    let mut pipe = started(&place);
+    fill_disk(&mut pipe);
     signal(&pipe.0, Signal::TERM);
     assert_eq!(wait(&mut pipe.0).code(), Some(1));
 }
 
 #[test]
-fn a_signal_lets_the_input_finish() {
+fn an_earlier_signal_does_not_end_that_wait() {
     let place = Place::new();
-    let mut pipe = Pipe(place.start("append --rotate"));
-    pipe.store(&place, "", "running\n");
+    let mut pipe = started(&place);
     signal(&pipe.0, Signal::TERM);
-    let status = format!("/proc/{}/status", pipe.0.id());
-    let has_arrived =
-        || fs::read_to_string(&status).expect("a process").contains("ShdPnd:\t0000000000000000");
-    wait_until("the signal has arrived", has_arrived);
-    pipe.send("stopped\n");
+    pipe.wait_for("despite SIGTERM");
+    fill_disk(&mut pipe);
+    free_disk(&pipe);
     pipe.end().success();
-    assert_eq!(place.run("read").success(), "running\nstopped\n");
+    assert_eq!(place.run("read").success(), requests(0..400));
+}
+
+#[test]
+fn signals_let_the_input_finish_and_be_compressed() {
+    let place = Place::new();
+    let mut pipe = Pipe(place.start(&format!("append {SMALL} --rotate --compress")));
+    pipe.store(&place, "", &requests(0..1));
+    for other in [Signal::HUP, Signal::USR1, Signal::USR2, Signal::QUIT, Signal::ALARM] {
+        signal(&pipe.0, other);
+    }
+    for (stop, note) in [(Signal::TERM, "twice"), (Signal::TERM, "twice"), (Signal::INT, "second")]
+    {
+        signal(&pipe.0, stop);
+        pipe.wait_for(note);
+    }
+    pipe.send(&requests(1..2000));
+    pipe.end().success();
+    assert_eq!(place.run("read").success(), requests(0..2000));
+    assert!(n_bytes(&place.log()) < 128 * KIB, "nothing is compressed");
+}
+
+#[test]
+fn a_second_sigint_leaves_whole_lines_to_the_next_pipe() {
+    let place = Place::new();
+    let (output, mut service) = std::io::pipe().expect("a pipe");
+    let start = || {
+        let mut command = place.command(["append", "--rotate", "--fsync", "never"]);
+        Pipe(command.stdin(output.try_clone().expect("a copy")).spawn().expect("it starts"))
+    };
+    let mut old = start();
+    let is_stopped = &AtomicBool::new(false);
+    let (new, n_lines) = thread::scope(|scope| {
+        // Each write of the service ends in the middle of a line.
+        let writer = scope.spawn(move || {
+            let mut n_lines = 0;
+            while n_lines < 4000 && !is_stopped.load(Ordering::SeqCst) {
+                write!(service, "{n_lines}").expect("written");
+                service.write_all(b" ends\nline ").expect("written");
+                n_lines += 1;
+                thread::sleep(PAUSE / 10);
+            }
+            n_lines
+        });
+        poll_until("it stores lines", PAUSE, || !place.run("read").stdout.is_empty());
+        signal(&old.0, Signal::INT);
+        old.wait_for("second");
+        // Signals within a quarter of a second count as one.
+        let first = Instant::now();
+        wait_until("the next signal counts", || first.elapsed() > 15 * PAUSE);
+        signal(&old.0, Signal::INT);
+        assert_eq!(wait(&mut old.0).code(), Some(130));
+        is_stopped.store(true, Ordering::SeqCst);
+        (start(), writer.join().expect("no panic"))
+    });
+    new.end().success();
+    let lines = String::from_iter((0..n_lines).map(|number| format!("{number} ends\nline ")));
+    assert_eq!(place.run("read").success(), lines + "\n");
 }
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn the_next_pipe_waits_for_one_whose_input_never_ends() {
+fn the_next_pipe_waits_for_one_whose_service_is_slow_to_stop() {
     let place = Place::new();
-    let mut old = Pipe(place.start("append --rotate"));
-    old.store(&place, "", "old\n");
+    let mut old = started(&place);
     signal(&old.0, Signal::TERM);
-    place.run_with("append --rotate", b"new\n").success();
-    assert_eq!(wait(&mut old.0).code(), Some(143));
-    assert_eq!(place.run("read").success(), "old\nnew\n");
+    let mut new = Pipe(place.start("append --rotate"));
+    new.send(&requests(2..3));
+    new.wait_for("two minutes");
+    signal(&new.0, Signal::TERM);
+    new.wait_for("despite SIGTERM");
+    old.send(&requests(1..2));
+    old.end().success();
+    new.end().success();
+    assert_eq!(place.run("read").success(), requests(0..3));
 }
 
 fn cut(path: &Path, n_left: impl Fn(u64) -> u64, refills: bool) {

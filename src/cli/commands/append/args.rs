@@ -34,8 +34,8 @@ needs no delimiter. With --format json, blank lines are skipped. If a record is 
 it are appended, and the message names its line.
 
 With --rotate, a line that is too long becomes several records, and a full disk makes the command wait.
-After a signal it stores its input for up to 5s more, and exits with 0 if that has ended. It waits at
-least 10s for another writer. A named log keeps to its own stored limits.
+It continues after damage, and reads to the end of its input despite SIGTERM or SIGHUP; a second SIGINT
+ends it. It waits two minutes for another pipe. A named log keeps to its own stored limits.
 
 With --topic, a record goes to the partition of --partition, or else to the `partition` of its JSON, or
 else to that of its key. Records without a key go to another partition with each batch. Each partition

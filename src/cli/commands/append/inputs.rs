@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::{self, Read};
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,6 +11,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 use bytes::Bytes;
 
+use super::pipe_input::PipeInput;
+use super::pipe_state::PipeState;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::stdin;
 use crate::cli::system::log_dir::is_log;
@@ -89,13 +92,6 @@ impl Input {
         }
         Ok(())
     }
-
-    fn open(&self) -> io::Result<Box<dyn Read>> {
-        Ok(match self {
-            Input::Stdin => Box::new(stdin()),
-            Input::File(path) => Box::new(File::open(path)?),
-        })
-    }
 }
 
 /// Fails if a file can't be read, before anything is appended.
@@ -142,8 +138,8 @@ pub(crate) struct InputReader {
     pub(crate) delimiter: Delimiter,
     /// The maximum length of a piece. A longer one can't fit into a record.
     pub(crate) limit: usize,
-    /// Whether a longer piece is sent in parts. Otherwise it ends the input.
-    pub(crate) splits_pieces: bool,
+    /// Set with `--rotate`. A longer piece is then sent in parts, and doesn't end the input.
+    pub(super) pipe: Option<Arc<PipeState>>,
     pub(crate) events: SyncSender<Event>,
     /// Set when nothing more is to be read. Blocks that were read before are still sent.
     pub(crate) stopping: Arc<AtomicBool>,
@@ -164,12 +160,24 @@ impl InputReader {
         self.events.send(event).is_ok()
     }
 
+    fn open(&self, input: &Input) -> io::Result<Box<dyn Read>> {
+        let file = match input {
+            Input::Stdin if self.pipe.is_none() => return Ok(Box::new(stdin())),
+            Input::Stdin => File::from(io::stdin().as_fd().try_clone_to_owned()?),
+            Input::File(path) => File::open(path)?,
+        };
+        Ok(match self.pipe.clone() {
+            Some(pipe) => Box::new(PipeInput::new(file, self.delimiter, pipe)),
+            None => Box::new(file),
+        })
+    }
+
     /// Reads one input. Returns whether to continue with the next.
     fn read(&self, input: &Input) -> bool {
         if !self.send(Event::Starts(input.clone())) {
             return false;
         }
-        let mut blocks = match input.open() {
+        let mut blocks = match self.open(input) {
             Ok(source) => BlockReader::new(source, self.delimiter, self.limit),
             Err(error) => {
                 self.send(Event::Broken(error.into()));
@@ -184,7 +192,7 @@ impl InputReader {
                     }
                 }
                 Ok(None) => return true,
-                Err(PieceError::TooLong { .. }) if self.splits_pieces => {
+                Err(PieceError::TooLong { .. }) if self.pipe.is_some() => {
                     if !self.send(Event::Part(blocks.take_part())) {
                         return false;
                     }
@@ -211,7 +219,7 @@ mod tests {
             inputs,
             delimiter,
             limit: 1000,
-            splits_pieces: false,
+            pipe: None,
             events,
             stopping: Arc::default(),
         }

@@ -1,45 +1,22 @@
 //! `append --rotate`: a thread keeps the log within its limits, and a full disk makes the pipe wait.
 
 use std::cell::Cell;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread;
 
+use super::pipe_state::PipeState;
 use super::sink::{Part, Sink, Stored};
-use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::error::StableCode;
 use crate::log::{CatalogReader, Log, Offset, TimeRules};
 use crate::retention::enforcer::TICK;
 use crate::retention::rotation::{Appender, Rotation, RotationConfig};
 
-/// What the appender and the rounds know of each other.
-struct Shared<'a> {
-    context: &'a Context,
-    has_signal: Arc<AtomicBool>,
-    lacks_space: AtomicBool,
-}
-
-impl Appender for Shared<'_> {
-    fn is_stopping(&self) -> bool {
-        self.has_signal.load(Ordering::SeqCst)
-    }
-
-    fn lacks_space(&self) -> bool {
-        self.lacks_space.load(Ordering::SeqCst)
-    }
-
-    fn warn(&self, text: &str) {
-        self.context.warn(text);
-    }
-}
-
 /// A sink for one log, beside which the rounds of a [`Rotation`] run.
 pub(super) struct RotatingSink<'a> {
     sink: &'a dyn Sink,
     log: &'a Log,
-    shared: &'a Shared<'a>,
+    state: &'a PipeState,
     /// Starts a round. The channel has no buffer, so sending waits until the previous round has ended.
     rounds: SyncSender<()>,
     /// The base offset of the active segment after the last batch.
@@ -53,20 +30,19 @@ impl RotatingSink<'_> {
         sink: &dyn Sink,
         log: &Log,
         config: RotationConfig,
-        context: &Context,
+        state: &PipeState,
         append: impl FnOnce(&RotatingSink<'_>) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
+        let context = &state.context;
         log.keep_bounds();
         log.know_stores(&Default::default());
         let reader = CatalogReader::open(&context.root)?;
         // The first batches may fill the disk before the first round has run.
         reader.reserve_for_hold(&context.log);
-        let shared =
-            &Shared { context, has_signal: Arc::default(), lacks_space: AtomicBool::new(false) };
         let (rounds, requests) = sync_channel(0);
         let work = move || {
             let name = context.log.clone();
-            run_rounds(Rotation::new(log, name, reader, config, shared), &requests);
+            run_rounds(Rotation::new(log, name, reader, config, state), &requests);
         };
 
         thread::scope(|scope| {
@@ -74,16 +50,11 @@ impl RotatingSink<'_> {
                 thread::Builder::new().name("proglog-rotate".into()).spawn_scoped(scope, work);
             started.map_err(|error| Failure::io("start a thread for", log.path(), &error))?;
             let active = Cell::new(log.active_base());
-            append(&RotatingSink { sink, log, shared, rounds, active })
+            append(&RotatingSink { sink, log, state, rounds, active })
         })
     }
 
-    /// The flag that has to be set when a signal comes.
-    pub(super) fn signal_flag(&self) -> Arc<AtomicBool> {
-        Arc::clone(&self.shared.has_signal)
-    }
-
-    /// Appends a part, and repeats that for as long as the disk is full and no signal comes.
+    /// Appends a part, and repeats that for as long as the disk is full and no signal ends the wait.
     fn append_part(&self, part: Part<'_>, expected: Option<Offset>) -> Result<Stored, Failure> {
         // If someone has deleted the log's files, the pipe has to end. Its lines would silently go nowhere.
         self.log.reject_if_store_is_lost();
@@ -93,8 +64,8 @@ impl RotatingSink<'_> {
                 stored => break stored?,
             }
         };
-        if self.shared.lacks_space.swap(false, Ordering::SeqCst) {
-            self.shared.context.note("the disk has space again, and no line was lost");
+        if self.state.end_wait() {
+            self.state.context.note("the disk has space again, and no line was lost");
         }
 
         // Without this wait, a flood would outrun the limit.
@@ -114,8 +85,8 @@ impl RotatingSink<'_> {
 
     /// Returns once the batch is worth repeating, or fails with `failure` after a signal.
     fn wait_for_space(&self, failure: Failure) -> Result<(), Failure> {
-        if !self.shared.lacks_space.swap(true, Ordering::SeqCst) {
-            self.shared.warn(&format!(
+        if self.state.begin_wait() {
+            self.state.warn(&format!(
                 "{}; waiting for free space. The service blocks meanwhile, once the pipe is full",
                 failure.message
             ));
@@ -126,7 +97,7 @@ impl RotatingSink<'_> {
                 Err(error) if !error.is_full_disk() || self.log.permanent_rejection().is_some() => {
                     return Err(error.into());
                 }
-                _ if self.shared.is_stopping() => return Err(failure),
+                _ if self.state.gives_up_wait() => return Err(failure),
                 Err(_) => {}
                 Ok(()) => return Ok(()),
             }
@@ -163,10 +134,13 @@ fn run_rounds(mut rotation: Rotation<'_>, requests: &Receiver<()>) {
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicBool, Ordering};
 
     use rustix::io::Errno;
 
     use super::*;
+    use crate::cli::reporting::context::Context;
     use crate::log::base::simulated::disk_call::Call;
     use crate::log::base::simulated::memory_disk::MemoryDisk;
     use crate::log::{Append, LogConfig};
@@ -199,10 +173,11 @@ mod tests {
         });
 
         let root = tempfile::tempdir()?;
-        let context = Context { root: root.path().into(), quiet: true, ..Context::default() };
+        let mut state = PipeState::default();
+        state.context = Context { root: root.path().into(), quiet: true, ..Context::default() };
         let limits = Retention::default();
         let config = RotationConfig { limits, compresses: false, hold_bytes: 0, segment_bytes: 0 };
-        RotatingSink::run(&Direct(&log), &log, config, &context, |sink| {
+        RotatingSink::run(&Direct(&log), &log, config, &state, |sink| {
             sink.append_part((0, &[NewRecord::new("line")]), None)?;
             Ok(log.next_offset())
         })
