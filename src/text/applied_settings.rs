@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
-use super::settings::{UNLIMITED, age_text};
+use super::settings::{UNLIMITED, age_text, with_needed_unit};
 use super::settings_json::Settings;
 use super::words::exact_bytes;
 use crate::log::{LogSettings, SettingKey, max_segment_bytes};
@@ -121,7 +121,7 @@ pub(crate) fn settings_flags(settings: LogSettings) -> String {
     let size = |bytes| if bytes == u64::MAX { UNLIMITED.to_owned() } else { exact_bytes(bytes) };
     let flag = |key, number| match key {
         SettingKey::RetainAge => format!("--retain-age {}", age_text(number)),
-        SettingKey::RetainBytes => format!("--retain-bytes {}", size(number)),
+        SettingKey::RetainBytes => format!("--retain-bytes {}", with_needed_unit(&size(number))),
         SettingKey::SegmentBytes => format!("--segment-bytes {}", size(number)),
         SettingKey::MaxRecordBytes => format!("--max-record-bytes {}", size(number)),
         SettingKey::Compact => "--compact".to_owned(),

@@ -39,6 +39,27 @@ pub(crate) fn parse_retain_bytes(text: &str) -> Result<u64, String> {
     }
 }
 
+/// A limit of size below this needs a unit on the command line.
+const MIN_BARE_BYTES: u64 = 1 << 20;
+
+/// Like [`parse_retain_bytes`], for a flag. A small number without a unit was probably meant as megabytes.
+pub(crate) fn parse_retain_bytes_flag(text: &str) -> Result<u64, String> {
+    let bytes = parse_retain_bytes(text)?;
+    if bytes < MIN_BARE_BYTES && !text.contains(char::is_alphabetic) {
+        return Err(format!(
+            "`{text}` has no unit, and so few bytes would keep next to nothing: write `{text}MiB`, or `{text}B` if you \
+             mean bytes"
+        ));
+    }
+    Ok(bytes)
+}
+
+/// A size with the unit that [`parse_retain_bytes_flag`] demands of a small one.
+pub(crate) fn with_needed_unit(size: &str) -> String {
+    let needs_unit = size.parse().is_ok_and(|bytes: u64| bytes < MIN_BARE_BYTES);
+    format!("{size}{}", if needs_unit { "B" } else { "" })
+}
+
 fn nothing_kept(text: &str) -> String {
     format!(
         "`{text}` would keep next to nothing: to keep all records leave it out, or use \

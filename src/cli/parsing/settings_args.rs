@@ -4,7 +4,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
 
 use crate::log::{LogSettings, SettingKey, SettingsChange};
-use crate::text::settings::{parse_lag, parse_retain_age, parse_retain_bytes};
+use crate::text::settings::{parse_lag, parse_retain_age, parse_retain_bytes_flag};
 use crate::text::values::parse_bytes;
 
 /// The settings of a log. They have no environment variables, whose names would clash with the server's.
@@ -62,7 +62,7 @@ pub(crate) fn age(text: &str) -> Result<Setting, String> {
 }
 
 pub(crate) fn retained_bytes(text: &str) -> Result<Setting, String> {
-    setting(text, parse_retain_bytes)
+    setting(text, parse_retain_bytes_flag)
 }
 
 fn bytes(text: &str) -> Result<Setting, String> {

@@ -97,8 +97,8 @@ fn hint(error: &LogError) -> Option<String> {
             "`proglog bucket verify URL` lists all damage; bring the object back, or restore an earlier state with --at"
         }
         LogError::Corrupt(_) => {
-            "`proglog verify` lists all damage and says what can be done, and `proglog read --skip-corrupt` also prints \
-             the records after it"
+            "`proglog verify` lists all damage and says what can be done, and `proglog read --skip-corrupt` also \
+             prints the records after it"
         }
         LogError::Damaged { .. } => {
             "`proglog repair` shows what can be done; the intact records can still be read"

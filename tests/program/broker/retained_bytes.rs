@@ -130,7 +130,7 @@ fn stored_bytes(dir: &Path) -> usize {
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_restored_copy_stays_compressed_and_keeps_what_its_source_kept() {
-    let mut broker = start(&[], "--compact --retain-bytes 500000 --segment-bytes 1KiB");
+    let mut broker = start(&[], "--compact --retain-bytes 500000B --segment-bytes 1KiB");
     start_after_retention(&broker);
     produce(&broker, 4, 10);
     // The backup compacts its copy, and so rewrites all records.

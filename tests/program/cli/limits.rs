@@ -41,8 +41,8 @@ fn a_dry_run_says_what_a_limit_would_remove_and_changes_nothing() {
                 "log t~1 that are older than 36 hours: at present 1 of",
             ),
             ("logs set t --retain-bytes 1GiB", "beyond 1GiB in each partition: at present nothing"),
-            ("topics set t --retain-bytes 1", " B are beyond that"),
-            ("topics set t --retain-bytes 1000", "beyond 1000 bytes in each partition"),
+            ("topics set t --retain-bytes 1B", " B are beyond that"),
+            ("topics set t --retain-bytes 1000B", "beyond 1000 bytes in each partition"),
             ("topics set t --compact", "compaction would remove each record of topic t whose key"),
             (
                 "topics set t --compact --retain-deletes 1d",

@@ -127,7 +127,7 @@ fn the_default_log_is_compressed_on_demand() {
 #[test]
 fn a_server_removes_superseded_records_and_serves_the_rest() {
     let place = Place::new();
-    let server = place.serve_with("--compact-delay 0s --retain-bytes 1");
+    let server = place.serve_with("--compact-delay 0s --retain-bytes 1B");
     let to = format!(" --server {}", server.grpc);
     let log = format!("--log prices{to}");
     place

@@ -302,6 +302,8 @@ fn what_can_not_be_kept_safely_is_refused() {
         ("-d log append --log app --retain-age 1d", 2, "logs set app --retain-age"),
         ("-d log append --topic app --rotate", 2, "not for a topic"),
         ("-d log append --rotate --format json", 2, "--format line"),
+        ("-d log append --retain-bytes 100", 2, "`100MiB`"),
+        ("-d log logs set app --retain-bytes 100", 2, "`100MiB`"),
         ("-d log append --compress", 2, "needs --rotate"),
         ("append --rotate --server 127.0.0.1:1", 2, "is for a directory"),
     ] {

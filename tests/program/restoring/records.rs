@@ -174,7 +174,7 @@ fn a_topic_that_fills_its_size_limit_loses_nothing() {
         fill(&scene.source, "t", first..first + 20);
     }
     let n_bytes = document(scene.source.run("topics describe t --output json"))["bytes"].clone();
-    scene.restore(&format!("t --retain-bytes {n_bytes}")).success();
+    scene.restore(&format!("t --retain-bytes {n_bytes}B")).success();
     scene.restore("t --as witness --retain-bytes 4KiB --accept-loss").success();
     until("retention has checked the topics", || {
         let witness = document(scene.run("topics describe witness --output json"));

@@ -1,5 +1,5 @@
-//! The input of `append --rotate`. A supervisor such as runit keeps the pipe open for the next logger, so a command that
-//! stops must not take a byte that it won't store, or leave half of a line behind.
+//! The input of `append --rotate`. A supervisor such as runit keeps the pipe open for the next logger, so a command
+//! that stops must not take a byte that it won't store, or leave half of a line behind.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};

@@ -12,7 +12,7 @@ use crate::error::StableCode;
 use crate::log::{CatalogReader, LogName, LogSettings};
 use crate::retention::Retention;
 use crate::retention::rotation::{Obstacle, RotationConfig};
-use crate::text::settings::{parse_retain_age, parse_retain_bytes};
+use crate::text::settings::{parse_retain_age, parse_retain_bytes_flag};
 use crate::text::values::parse_bytes;
 
 /// The flags that make `append` remove records have no variables, since those of a server would reach every script.
@@ -29,7 +29,7 @@ pub(super) struct RotationArgs {
     ///
     /// At least seven eighths of this size stay.
     #[arg(long, value_name = "SIZE")]
-    #[arg(allow_negative_numbers = true, value_parser = parse_retain_bytes)]
+    #[arg(allow_negative_numbers = true, value_parser = parse_retain_bytes_flag)]
     retain_bytes: Option<u64>,
 
     /// Remove the default log's segments whose newest record is older than this; implies --rotate

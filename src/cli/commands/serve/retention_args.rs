@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::service::Retention;
-use crate::text::settings::{parse_retain_age, parse_retain_bytes};
+use crate::text::settings::{parse_retain_age, parse_retain_bytes_flag};
 
 /// The limits of what is kept. Without any, everything is kept.
 #[derive(Args, Clone, Debug)]
@@ -23,7 +23,7 @@ pub(super) struct RetentionArgs {
     /// At least seven eighths of this size stay.
     // Only whole segments are removed, so a log with a limit gets smaller segments.
     #[arg(long, env = "PROGLOG_RETAIN_BYTES", value_name = "SIZE")]
-    #[arg(allow_negative_numbers = true, value_parser = parse_retain_bytes)]
+    #[arg(allow_negative_numbers = true, value_parser = parse_retain_bytes_flag)]
     retain_bytes: Option<u64>,
 }
 
@@ -57,7 +57,10 @@ mod tests {
     #[test]
     fn nothing_is_no_limit() {
         for text in ["0", "0B", "0 GiB", "0kB"] {
-            assert!(parse_retain_bytes(text).expect_err(text).contains("`unlimited`"), "{text}");
+            assert!(
+                parse_retain_bytes_flag(text).expect_err(text).contains("`unlimited`"),
+                "{text}"
+            );
         }
         for text in ["0", "0s", "0d", "0ms"] {
             assert!(parse_retain_age(text).expect_err(text).contains("`unlimited`"), "{text}");
@@ -69,18 +72,20 @@ mod tests {
         for text in ["unlimited", "none", "off", "-1"] {
             let args = RetentionArgs {
                 retain_age: Some(parse_retain_age(text).expect(text)),
-                retain_bytes: Some(parse_retain_bytes(text).expect(text)),
+                retain_bytes: Some(parse_retain_bytes_flag(text).expect(text)),
             };
             assert!(args.to_retention().keeps_all(), "{text}");
         }
     }
 
     #[test]
-    fn a_size_may_do_without_a_unit_and_an_age_may_not() {
+    fn only_a_large_size_may_do_without_a_unit() {
         assert!(parse_retain_age("30").expect_err("a number").contains("a unit"));
-        for (text, bytes) in [("100", 100), ("100B", 100), ("65536", 65536), ("100GiB", 100 << 30)]
-        {
-            assert_eq!(parse_retain_bytes(text), Ok(bytes), "{text}");
+        for text in ["100", "1.5", "1048575"] {
+            assert!(parse_retain_bytes_flag(text).expect_err(text).contains("no unit"), "{text}");
+        }
+        for (text, bytes) in [("100B", 100), ("1048576", 1 << 20), ("100GiB", 100 << 30)] {
+            assert_eq!(parse_retain_bytes_flag(text), Ok(bytes), "{text}");
         }
         assert_eq!(parse_retain_age("30d"), Ok(Duration::from_secs(30 * 86_400)));
     }

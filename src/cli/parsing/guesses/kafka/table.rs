@@ -2,6 +2,7 @@
 
 use super::super::table::same;
 use crate::text::calendar_time::CalendarTime;
+use crate::text::settings::with_needed_unit;
 
 #[derive(Clone, Copy)]
 pub(super) enum Meaning {
@@ -68,7 +69,7 @@ pub(super) fn setting(name: &str, value: &str) -> Option<Vec<String>> {
         ("retention.ms", "-1") => flag("--retain-age", "unlimited"),
         ("retention.ms", _) => flag("--retain-age", &format!("{value}ms")),
         ("retention.bytes", "-1") => flag("--retain-bytes", "unlimited"),
-        ("retention.bytes", _) => flag("--retain-bytes", value),
+        ("retention.bytes", _) => flag("--retain-bytes", &with_needed_unit(value)),
         ("segment.bytes", _) => flag("--segment-bytes", value),
         ("cleanup.policy", "compact") => Some(vec!["--compact".to_owned()]),
         ("key.separator", _) => flag("-K", value),
