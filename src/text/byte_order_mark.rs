@@ -22,11 +22,29 @@ fn begins_like_utf_16(text: &[u8]) -> bool {
     matches!(text, [0, 1..=0xff, ..] | [1..=0xff, 0, ..])
 }
 
-const COMPRESSED: &str = "the file is compressed: append what `zcat`, `zstdcat` or `xzcat` prints";
+const COMPRESSED: &str = "the file is compressed: append what a tool such as `zcat`, `bzcat`, `zstdcat` or `xzcat` prints";
 
-const GZIP: [u8; 3] = [0x1f, 0x8b, 8];
-const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
-const XZ: [u8; 6] = [0xfd, b'7', b'z', b'X', b'Z', 0];
+/// How the files of gzip, zstd, xz, lz4, lzip, compress, zip and 7-Zip begin.
+const MAGIC_NUMBERS: [&[u8]; 8] = [
+    b"\x1f\x8b\x08",
+    b"\x28\xb5\x2f\xfd",
+    b"\xfd7zXZ\0",
+    b"\x04\x22\x4d\x18",
+    b"LZIP\x01",
+    b"\x1f\x9d",
+    b"PK\x03\x04",
+    b"7z\xbc\xaf\x27\x1c",
+];
+
+fn is_compressed(line: &[u8]) -> bool {
+    match line {
+        // The magic number of bzip2 could be text, so that of its first block, or of an empty file's end, has to follow.
+        [b'B', b'Z', b'h', b'1'..=b'9', rest @ ..] => {
+            rest.starts_with(b"1AY&SY") || rest.starts_with(b"\x17rE8P\x90")
+        }
+        _ => MAGIC_NUMBERS.iter().any(|start| line.starts_with(start)),
+    }
+}
 
 /// Refuses the first line of a text in UTF-16 or of a compressed file, whose lines would all become broken records.
 ///
@@ -35,8 +53,7 @@ pub(crate) fn check_first_line(line: &[u8]) -> Result<(), String> {
     let is_utf_16 = Encoding::for_bom(line).is_some_and(|(encoding, n_bytes)| {
         encoding != UTF_8 && begins_like_utf_16(&line[n_bytes..])
     });
-    let is_compressed = [&GZIP[..], &ZSTD, &XZ].iter().any(|start| line.starts_with(start));
-    let reason = is_utf_16.then_some(UTF_16).or_else(|| is_compressed.then_some(COMPRESSED));
+    let reason = is_utf_16.then_some(UTF_16).or_else(|| is_compressed(line).then_some(COMPRESSED));
     reason.map_or(Ok(()), |reason| {
         Err(format!("{reason}; --format raw appends the whole file as one record"))
     })
@@ -59,14 +76,23 @@ mod tests {
 
     #[test]
     fn plain_lines_may_have_any_bytes_but_utf_16_and_those_of_compressed_files() {
-        for text in [b"\xff\xfea\0".as_slice(), b"\xfe\xff\0a", b"\x1f\x8b\x08\0", &ZSTD, &XZ] {
+        let others =
+            [b"\xff\xfea\0".as_slice(), b"\xfe\xff\0a", b"BZh91AY&SY\xc1", b"BZh1\x17rE8P\x90\0"];
+        for text in others.into_iter().chain(MAGIC_NUMBERS) {
             assert!(
                 check_first_line(text).expect_err("UTF-16").contains("--format raw"),
                 "{text:?}"
             );
         }
-        for text in [b"\xef\xbb\xbfa".as_slice(), b"a\0", b"\0a", b"\xff\xfe", b"\xff\xfe\0\0", b""]
-        {
+        for text in [
+            b"\xef\xbb\xbfa".as_slice(),
+            b"a\0",
+            b"\0a",
+            b"\xff\xfe",
+            b"\xff\xfe\0\0",
+            b"",
+            b"BZh9 up",
+        ] {
             assert_eq!(check_first_line(text), Ok(()), "{text:?}");
         }
     }
