@@ -9,15 +9,23 @@ use crate::cli::system::running_server::RunningServer;
 const OF_A_DIRECTORY: [&str; 5] =
     ["-d", "--dir", "--fsync", "--segment-bytes", "--max-record-bytes"];
 
+/// The flags of a pipe that rotates its log, with a value and without one.
+const LIMITS: [&str; 3] = ["--retain-bytes", "--retain-age", "--hold-bytes"];
+const SWITCHES: [&str; 2] = ["--rotate", "--compress"];
+
 /// Suggests the same command line for the server.
 pub(crate) fn through_server(words: &[OsString], server: RunningServer) -> String {
     let command = with_server(words, &server.grpc.to_string());
     let command = Vec::from_iter(command.iter().map(|word| quoted(word))).join(" ");
-    let hint = format!("a server has the directory, so use `proglog {command}`");
+    let mut hint = format!("a server has the directory, so use `proglog {command}`");
     if server.is_protected {
-        return format!(
-            "{hint}, with your flags for TLS and the login, such as --tls-ca and --user"
-        );
+        hint += ", with your flags for TLS and the login, such as --tls-ca and --user";
+    }
+    let is_of_pipe = |word: &OsString| {
+        LIMITS.iter().chain(&SWITCHES).any(|flag| word.to_string_lossy().starts_with(flag))
+    };
+    if words.iter().any(is_of_pipe) {
+        hint += ". The server then applies its own limits; to keep those of the pipe, stop the server instead";
     }
     hint
 }
@@ -31,9 +39,14 @@ fn with_server(words: &[OsString], address: &str) -> Vec<OsString> {
     while let Some(word) = flags.next() {
         let text = word.to_string_lossy();
         let name = text.split('=').next().unwrap_or_default();
-        if OF_A_DIRECTORY.contains(&&*text) {
-            flags.next();
-        } else if !OF_A_DIRECTORY.contains(&name) && !text.starts_with("-d") {
+        if OF_A_DIRECTORY.contains(&name) || LIMITS.contains(&name) {
+            if name == text {
+                flags.next();
+            }
+        } else if name == "--first-offset" {
+            // In a log that exists, both flags demand the same.
+            command.push(text.replacen("first", "expect", 1).into());
+        } else if !SWITCHES.contains(&name) && !text.starts_with("-d") {
             command.push(word.clone());
         }
     }
@@ -52,6 +65,9 @@ mod tests {
             ("proglog append", "append --server h:1"),
             ("proglog -d x append -k a --fsync never f", "append -k a f --server h:1"),
             ("proglog -dx append --segment-bytes=1MiB -- -d", "append --server h:1 -- -d"),
+            ("proglog append --retain-bytes 1GiB --compress -k a", "append -k a --server h:1"),
+            ("proglog append --rotate --retain-age=1d --hold-bytes 1GiB", "append --server h:1"),
+            ("proglog append --first-offset 7", "append --expect-offset 7 --server h:1"),
         ] {
             let words = Vec::from_iter(typed.split(' ').map(OsString::from));
             assert_eq!(with_server(&words, "h:1"), Vec::from_iter(meant.split(' ')), "{typed}");
