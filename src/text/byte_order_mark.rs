@@ -22,7 +22,8 @@ fn begins_like_utf_16(text: &[u8]) -> bool {
     matches!(text, [0, 1..=0xff, ..] | [1..=0xff, 0, ..])
 }
 
-const COMPRESSED: &str = "the file is compressed: append what a tool such as `zcat`, `bzcat`, `zstdcat` or `xzcat` prints";
+const COMPRESSED: &str =
+    "the file is compressed: append what `zcat`, `bzcat`, `zstdcat` or `xzcat` prints";
 
 /// How the files of gzip, zstd, xz, lz4, lzip, compress, zip and 7-Zip begin.
 const MAGIC_NUMBERS: [&[u8]; 8] = [
@@ -38,7 +39,7 @@ const MAGIC_NUMBERS: [&[u8]; 8] = [
 
 fn is_compressed(line: &[u8]) -> bool {
     match line {
-        // The magic number of bzip2 could be text, so that of its first block, or of an empty file's end, has to follow.
+        // The magic number of bzip2 could be text, so that of a block, or of an empty file's end, has to follow.
         [b'B', b'Z', b'h', b'1'..=b'9', rest @ ..] => {
             rest.starts_with(b"1AY&SY") || rest.starts_with(b"\x17rE8P\x90")
         }
