@@ -26,6 +26,7 @@ pub(super) fn resources() -> Vec<Resource> {
     let files = files![
         "api.js",
         "append.js",
+        "ask.js",
         "bytes.js",
         "charts.js",
         "console.css",

@@ -96,6 +96,12 @@ def press(page: Page, name: str) -> None:
     page.get_by_role("button", name=name, exact=True).last.click()
 
 
+def sign_in_with_token(page: Page, user: str) -> None:
+    """The token is signed with the file `key`."""
+    page.get_by_label("Token").fill(run(f"proglog token issue --sub {user} --ttl 10m --key key"))
+    page.keyboard.press("Enter")
+
+
 def search(page: Page, **fields: str) -> None:
     for name in "value", "key", "header", "offset":
         page.locator(f"[name={name}]").fill(fields.get(name, ""))

@@ -1,12 +1,28 @@
 """What people do with the console."""
 
+import contextlib
 import json
 import re
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from browser import CONSOLE, PHONE, TO, append, create_topic, look, opened, press, produce, search, values, visit
-from nodes import Nodes, cluster, wait_until
+from browser import (
+    CONSOLE,
+    PHONE,
+    TO,
+    append,
+    create_topic,
+    look,
+    opened,
+    press,
+    produce,
+    search,
+    sign_in_with_token,
+    values,
+    visit,
+)
+from nodes import NAMES, Nodes, cluster, wait_until
 from playwright.sync_api import expect
 from programs import HTTP, background, listens, run, server
 
@@ -99,15 +115,22 @@ def check_markup_stays_text() -> None:
             assert "TrustedHTML" in page.evaluate("try { document.body.innerHTML = '<b>' } catch (e) { e.message }")
 
 
-def check_changes_behind_a_prefix() -> None:
+@contextlib.contextmanager
+def nginx() -> Iterator[str]:
+    """Yields the server's URL behind a proxy that is set up as the manual says."""
     proxy = Nodes(Path()).address("b", "http")
     location = f"location /tools/log/ {{ proxy_pass http://{HTTP}/; proxy_set_header Host $http_host; }}"
     Path("nginx.conf").write_text(
         f"daemon off; pid pid; events {{}} http {{ access_log off; server {{ listen {proxy}; {location} }} }}"
     )
-    with server(), background(f"/usr/sbin/nginx -p {Path.cwd()} -e errors -c nginx.conf"):
+    with background(f"/usr/sbin/nginx -p {Path.cwd()} -e errors -c nginx.conf"):
         wait_until("nginx listens", lambda: listens(proxy))
-        with visit(f"http://{proxy}/tools/log/console/") as page:
+        yield f"http://{proxy}/tools/log"
+
+
+def check_changes_behind_a_prefix() -> None:
+    with server(), nginx() as prefix:
+        with visit(f"{prefix}/console/") as page:
             expect(page.locator(".tile").first).to_be_visible()
             press(page, "Create topic")
             page.get_by_label("Name").fill("jobs")
@@ -135,7 +158,7 @@ def check_changes_behind_a_prefix() -> None:
             page.get_by_label("Size limit").fill("1GiB")
             page.get_by_label("Partitions").fill("3")
             press(page, "Save")
-            expect(page.get_by_role("table")).to_contain_text(re.compile("7d.*1.0 GiB"))
+            expect(page.get_by_role("table")).to_contain_text(re.compile("7d.*1 GiB"))
             expect(page.get_by_text("3 partitions · 1 record")).to_be_visible()
             expect(page.get_by_role("alert")).to_have_count(0)
             press(page, "Delete topic")
@@ -144,6 +167,32 @@ def check_changes_behind_a_prefix() -> None:
             page.get_by_label("Type its name").fill("jobs")
             press(page, "Delete")
             expect(page.get_by_role("cell").get_by_role("link")).to_have_text(["@default"])
+
+
+def check_a_link_behind_a_prefix_outlasts_a_token() -> None:
+    run("umask 077; openssl rand -hex 32 >key; proglog -d data topics create orders")
+    run("seq 3 | proglog -d data --log orders append")
+    with server("--token-key key"), nginx() as prefix, visit(f"{prefix}/console#/topics/orders") as page:
+        urls: list[str] = []
+        page.on("request", lambda request: urls.append(request.url))
+        sign_in_with_token(page, "ann")
+        search(page, offset="yesterday 22:00")
+        expect(values(page)).to_have_text(["1", "2", "3"])
+        opened(page, 1)
+        with page.expect_download() as saved:
+            press(page, "Download as JSON lines")
+        assert Path(saved.value.path()).read_text().count("\n") == 3
+        link = page.url
+        assert link.startswith(f"{prefix}/console#/topics/orders?"), link
+
+        press(page, "Append")
+        run("umask 077; openssl rand -hex 32 >new; mv new key")
+        expect(page.get_by_role("alert")).to_contain_text("invalid, or has expired")
+        expect(page.get_by_role("dialog")).to_have_count(0)
+        sign_in_with_token(page, "ann")
+        expect(page.locator(".details pre")).to_have_text("2")
+        assert page.url == link
+        assert all(url.startswith(f"{prefix}/") for url in urls), urls
 
 
 def check_login_by_token() -> None:
@@ -199,15 +248,36 @@ def check_damage_is_shown() -> None:
         look(page, "damaged")
 
 
-def check_a_node_that_is_down_is_shown() -> None:
-    with cluster("proglog", "--election-timeout=600ms") as nodes:
-        leader = nodes.leader()
-        down = next(name for name in nodes.processes if name != leader)
-        with visit(f"http://{nodes.address(leader, 'http')}/console") as page:
-            expect(page.get_by_text("healthy")).to_have_count(3)
-            nodes.stop(down, 9)
-            expect(page.get_by_text("healthy")).to_have_count(2)
-            look(page, "node-down")
+def check_the_table_of_nodes_follows_a_failover() -> None:
+    flag = "--election-timeout=2s"
+    with cluster("proglog", flag) as nodes:
+        old = nodes.leader()
+        viewed = next(name for name in nodes.processes if name != old)
+        with visit(f"http://{nodes.address(viewed, 'http')}/console") as page:
+            rows = page.locator(".card", has=page.get_by_role("heading", name="Nodes")).locator("tbody tr")
+            leaders = rows.filter(has=page.get_by_role("cell", name="leader", exact=True)).locator("td:first-child")
+            expect(rows.filter(has_text="healthy")).to_have_count(3)
+            expect(leaders).to_have_text([old])
+            nodes.stop(old, 9)
+            expect(leaders).to_have_text([re.compile(f"^[^{old}]")])
+            expect(rows.filter(has_text="healthy")).to_have_count(2)
+            expect(rows.nth(NAMES.index(old))).not_to_contain_text("healthy")
+            look(page, "failover")
+            press(page, "Create topic")
+            page.get_by_label("Name").fill("orders")
+            press(page, "Create")
+            expect(page.get_by_text("No records yet.")).to_be_visible()
+
+            page.get_by_role("link", name="Overview").click()
+            nodes.start(old, "proglog", flag)
+            expect(rows.filter(has_text="healthy")).to_have_count(3)
+            expect(leaders).to_have_count(1)
+            expect(page.get_by_role("alert")).to_have_count(0)
+
+            # A page that has lost its own node shows no node as healthy.
+            nodes.stop(viewed, 9)
+            expect(page.get_by_role("alert").first).to_contain_text("doesn't respond")
+            expect(rows).to_have_count(0)
 
 
 def check_a_busy_server_also_on_a_phone() -> None:

@@ -5,8 +5,12 @@ import urllib.request
 from pathlib import Path
 
 from browser import CONSOLE, PHONE, binary, create_topic, exported, look, opened, press, produce, search, values, visit
+from confluent_kafka import Producer
+from confluent_kafka.schema_registry import SchemaRegistryClient
+from confluent_kafka.schema_registry.avro import AvroSerializer
+from confluent_kafka.serialization import MessageField, SerializationContext
 from playwright.sync_api import expect
-from programs import HTTP, run, server
+from programs import HTTP, KAFKA, run, server
 
 MARKUP = "<img src=x onerror=alert(1)>"
 SUBJECT = "<script>alert(2)</script>"
@@ -195,3 +199,41 @@ def check_a_schema_needs_the_permissions_that_the_registry_demands() -> None:
             expect(details.locator(".schema pre")).to_contain_text(["message Order", "message Money"])
             expect(page.locator(".record img")).to_have_count(0)
             look(page, f"schema-{user}")
+
+
+def check_a_server_without_schemas_asks_nothing() -> None:
+    for flags, topic in ("", "plain"), ("--registry", "with-registry"):
+        with server(flags), visit(CONSOLE) as page:
+            create_topic(topic, 1)
+            produce(topic, 0, [binary(b"\0\0\0\x2a\1")])
+            page.goto(f"{CONSOLE}#/topics/{topic}")
+            press(page, "Append")
+            page.get_by_label("Value", exact=True).fill("text")
+            press(page, "Append")
+            expect(values(page)).to_have_text(["text", "hex:00 00 00 2a 01"])
+
+
+def check_avro_from_kafkas_serializer_and_the_registry() -> None:
+    fields = [{"name": "item", "type": "string"}]
+    note = {"name": "note", "type": "string", "default": ""}
+    orders = [(fields, {"item": "tea"}), ([*fields, note], {"item": "milk", "note": "cold"})]
+    with server(f"--registry --kafka-addr {KAFKA}"), visit(CONSOLE) as page:
+        create_topic("orders", 1)
+        page.goto(f"{CONSOLE}#/topics/orders?live=true")
+        expect(page.get_by_text("Waiting for records")).to_be_visible()
+        registry = SchemaRegistryClient({"url": f"http://{HTTP}"})
+        producer = Producer({"bootstrap.servers": KAFKA})
+        for its_fields, order in orders:
+            serialize = AvroSerializer(registry, json.dumps({"type": "record", "name": "Order", "fields": its_fields}))
+            producer.produce("orders", serialize(order, SerializationContext("orders", MessageField.VALUE)))
+            assert producer.flush(30) == 0
+        expect(values(page)).to_have_text(['Order {"item":"milk","note":"cold"}', 'Order {"item":"tea"}'])
+        search(page, value='"note": "cold"')
+        expect(values(page)).to_have_count(1)
+        details = opened(page, 0)
+        expect(details).to_contain_text("orders-value, version 2 (Avro")
+        press(page, "Show schema")
+        expect(details.locator(".schema pre")).to_contain_text('"name": "note"')
+        look(page, "registry")
+        press(page, "Append")
+        expect(page.get_by_role("dialog")).to_contain_text("Records of orders have a schema.")

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 from urllib.parse import quote
 
-from browser import CONSOLE, PHONE, call, create_topic, look, opened, press, produce, values, visit
+from browser import CONSOLE, PHONE, call, create_topic, look, opened, press, produce, sign_in_with_token, values, visit
 from confluent_kafka import Consumer, TopicPartition
 from nodes import cluster, wait_until
 from playwright.sync_api import Locator, Page, expect
@@ -167,8 +167,7 @@ def check_a_follower_shows_and_changes_what_the_acl_allows() -> None:
         follower = next(server["id"] for server in status["servers"] if not server["is_leader"])
         console = f"http://{nodes.address(follower, 'http')}/console"
         with visit(f"{console}#/groups") as page:
-            page.get_by_label("Token").fill(run("proglog token issue --sub ann --ttl 1h --key key"))
-            page.keyboard.press("Enter")
+            sign_in_with_token(page, "ann")
             listed = ["audit", "", "empty", "0", "–", "mine", "orders", "empty", "0", "4"]
             expect(page.get_by_role("cell")).to_have_text(listed)
             page.get_by_role("link", name="audit").click()
@@ -187,7 +186,20 @@ def check_a_follower_shows_and_changes_what_the_acl_allows() -> None:
             expect(page.get_by_text("0 members · lag 0")).to_be_visible()
             run(f"proglog logs delete orders~1 --yes {to}")
             expect(page.get_by_role("alert")).to_contain_text("Partition 1 of orders is missing")
-            press(page, "Delete group")
-            page.get_by_label("Type its name").fill("mine")
-            press(page, "Delete")
-            expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("denied")
+            # The group also has offsets in a topic that this user may not read.
+            expect(page.get_by_role("main").get_by_role("button")).to_have_text(["Reset offsets"])
+
+
+def check_the_preview_of_a_reset_counts_the_groups_other_topics() -> None:
+    with server():
+        for topic, n_records in ("orders", 100), ("payments", 4900):
+            create_topic(topic, 1)
+            produce(topic, 0, [{"text": "x"}] * n_records)
+            call("POST", "groups/billing/reset", {"topic": topic, "to": "start"})
+        with visit(f"{CONSOLE}#/groups/billing") as page:
+            press(page, "Reset offsets")
+            page.get_by_label("Continue at").select_option("end")
+            expect(page.get_by_role("status")).to_contain_text("a lag of 4,900: 0 in orders, and 4,900 in payments.")
+            look(page, "reset-two-topics")
+            press(page, "Reset")
+            expect(page.get_by_text("0 members · lag 4,900")).to_be_visible()

@@ -39,7 +39,7 @@ def check_login_by_password() -> None:
         assert challenges == {None, "Bearer"}, challenges
 
 
-def check_a_stored_user_has_no_tab_for_cursors() -> None:
+def check_a_stored_user_sees_what_the_rules_allow() -> None:
     run("proglog users add root --users-file users", PASSWORD)
     run("echo 'p, root, *, admin' >policy.csv; echo 'p, root, *, consume' >>policy.csv")
     run("proglog -d data topics create orders")
@@ -54,3 +54,9 @@ def check_a_stored_user_has_no_tab_for_cursors() -> None:
                     sign_in(page, PASSWORD, user)
                     expect(page.get_by_role("link", name="Settings")).to_be_visible()
                     expect(page.get_by_role("link", name="Cursors")).to_have_count(n_tabs)
+        with visit(CONSOLE) as page:
+            sign_in(page, PASSWORD)
+            expect(page.get_by_role("link", name="orders")).to_be_visible()
+            expect(page.get_by_role("button", name="Create topic")).to_have_count(0)
+            run(f"{as_root} acl add zoë --operation Create --topic team- --prefixed --kafka {kafka}")
+            expect(page.get_by_role("button", name="Create topic")).to_be_visible()

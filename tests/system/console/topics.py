@@ -135,6 +135,8 @@ def check_a_compacted_topic_is_paged_across_its_gaps() -> None:
             page.get_by_label("Keep only the newest").select_option("yes")
             page.get_by_label("Compress").select_option("yes")
             press(page, "Save")
+            expect(page.get_by_role("dialog")).to_contain_text("Compaction will remove")
+            press(page, "Save and remove")
             logs = ["logs/prices", "logs/prices~1"]
             wait_until("both partitions are compacted", lambda: all("removed" in call("GET", log) for log in logs))
             page.get_by_role("link", name="Records").click()
@@ -162,15 +164,18 @@ def check_a_retention_that_waits_is_shown_before_it_starts() -> None:
         admin = AdminClient({"bootstrap.servers": KAFKA})
         config = {"cleanup.policy": "compact", "retention.ms": "604800000", "retention.bytes": f"{1 << 30}"}
         admin.create_topics([NewTopic("prices", 2, config=config)])["prices"].result()
+        produce("prices", 1, [{"key": "tea", "text": "1.50", "timestamp": NOON}])
         with visit(f"{CONSOLE}#/topics/prices") as page:
             for view in ["logs/prices~1", "topics/prices"]:
                 page.goto(f"{CONSOLE}#/{view}?tab=settings")
                 expect(page.get_by_role("table")).to_contain_text("7d once compaction is off")
                 expect(page.get_by_role("table")).not_to_contain_text("unlimited")
             press(page, "Configure")
-            expect(page.get_by_role("dialog")).to_contain_text("removes the records older than 7d or beyond 1.0 GiB")
+            expect(page.get_by_label("Size limit")).to_have_attribute("placeholder", "1 GiB once compaction is off")
             page.get_by_label("Keep only the newest").select_option("no")
             press(page, "Save")
-            expect(page.get_by_role("table")).to_contain_text("7dSize limit1.0 GiB")
+            expect(page.get_by_role("dialog")).to_contain_text(re.compile("older than 7 days.* 1 of 1 "))
+            press(page, "Save and remove")
+            expect(page.get_by_role("table")).to_contain_text("7dSize limit1 GiB")
             press(page, "Configure")
             expect(page.get_by_role("dialog")).to_contain_text("the least that is kept")

@@ -14,6 +14,7 @@ from browser import (
     opened,
     press,
     produce,
+    sign_in_with_token,
     values,
     visit,
 )
@@ -164,8 +165,7 @@ def check_buttons_follow_the_permissions() -> None:
     with server("--token-key key --acl-policy-file policy.csv"):
         for user, (buttons, topics) in users.items():
             with visit(f"{CONSOLE}#/topics/failed") as page:
-                page.get_by_label("Token").fill(run(f"proglog token issue --sub {user} --ttl 10m --key key"))
-                page.keyboard.press("Enter")
+                sign_in_with_token(page, user)
                 expect(opened(page, 0).get_by_role("button")).to_have_text(["Copy", "Download", *buttons])
                 if topics:
                     press(page, "Send again")
@@ -174,3 +174,38 @@ def check_buttons_follow_the_permissions() -> None:
                 page.get_by_role("link", name="Settings").click()
                 expect(page.get_by_role("table")).to_be_visible()
                 expect(page.get_by_role("button", name="Empty topic")).to_have_count(int(user == "owner"))
+
+
+def check_a_reader_has_no_buttons_for_changes() -> None:
+    rules = ["reader, orders, consume", "reader, group:billing, describe", "tenant, team-a, admin"]
+    rules += ["member, orders, consume", "member, group:billing, consume"]
+    Path("policy.csv").write_text("".join(f"p, {rule}\n" for rule in rules))
+    run("umask 077; openssl rand -hex 32 >key; proglog -d data topics create orders")
+    run("echo one | proglog -d data --log orders append")
+    run("proglog -d data groups reset billing --topic orders --to start --yes")
+    # A text that shows that a view has loaded, and the buttons that only read.
+    views = {
+        "": ("1 topic", []),
+        "topics/orders": ("1 of 1 record", ["Search", "Live tail", "Download as JSON lines", ""]),
+        "topics/orders?tab=settings": ("Keep records for", []),
+        "groups/billing": ("0 members", []),
+    }
+    with server("--token-key key --acl-policy-file policy.csv"), visit(CONSOLE) as page:
+        buttons = page.get_by_role("main").get_by_role("button")
+        sign_in_with_token(page, "reader")
+        for view, (loaded, reading) in views.items():
+            page.goto(f"{CONSOLE}#/{view}")
+            expect(page.get_by_text(loaded)).to_be_visible()
+            expect(buttons).to_have_text(reading)
+        press(page, "Sign out")
+        sign_in_with_token(page, "member")
+        expect(buttons).to_have_text(["Reset offsets", "Delete group"])
+
+        # This user may create one topic, and sees none before that.
+        page.goto(CONSOLE + "#/")
+        press(page, "Sign out")
+        sign_in_with_token(page, "tenant")
+        press(page, "Create topic")
+        page.get_by_label("Name").fill("team-a")
+        press(page, "Create")
+        expect(page.get_by_role("heading")).to_have_text("Topics / team-a")

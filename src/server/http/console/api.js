@@ -45,6 +45,7 @@ import { hex } from "./format.js";
  * @typedef {{records: LogRecord[], missing?: Missing[], next_offset: bigint, more?: boolean, end_offset?: bigint,
  *   undecoded?: number}} Page
  */
+/** @typedef {(page: {may_create?: boolean}) => unknown} OnPage */
 /** @typedef {Record<string, string | number | bigint | boolean | Uint8Array | null | undefined>} Query */
 
 export const DEFAULT_LOG = "@default";
@@ -146,11 +147,14 @@ export function parse(json) {
 /**
  * Returns the JSON or the text of the response. A 401 also fires the event `unauthenticated`.
  * @param {string} path
- * @param {{method?: string, query?: Query, body?: object, more?: Record<string, string>, signal?: AbortSignal}} options
- *   `more` has further headers
+ * @param {{method?: string, query?: Query, body?: object, more?: Record<string, string>, signal?: AbortSignal,
+ *   isRead?: boolean}} options `more` has further headers, and `isRead` says that the request changes nothing
  * @returns {Promise<any>}
  */
-export async function request(path, { method = "GET", query = {}, body, more, signal } = {}) {
+export async function request(
+  path,
+  { method = "GET", query = {}, body, more, signal, isRead = method === "GET" } = {},
+) {
   // With the second header, the server doesn't offer Basic authentication, for which the browser would show a dialog.
   const headers = new Headers({ Accept: "application/json", "X-Requested-With": "fetch", ...more });
   if (hasLogin()) headers.set("Authorization", `${sessionStorage.getItem(LOGIN)}`);
@@ -166,7 +170,7 @@ export async function request(path, { method = "GET", query = {}, body, more, si
     const advice = headers.has("Idempotency-Key")
       ? "confirm again, it isn't stored twice"
       : "look before you repeat it";
-    const hint = method === "GET" ? "" : `the change may have been made: ${advice}`;
+    const hint = isRead ? "" : `the change may have been made: ${advice}`;
     throw new ApiError(0, { detail: "the server doesn't respond", hint });
   }
   // A complete body is delivered even after an abort, and its error would replace the next view.
@@ -184,11 +188,13 @@ export async function request(path, { method = "GET", query = {}, body, more, si
  * @param {"topics" | "groups"} list
  * @param {Query} query
  * @param {AbortSignal} [signal]
+ * @param {OnPage} [onPage]
  */
-async function* eachOf(list, query, signal) {
+async function* eachOf(list, query, signal, onPage) {
   let after;
   do {
     const page = await request(`v1/${list}`, { query: { ...query, after }, signal });
+    onPage?.(page);
     yield* page[list];
     after = page.next_after;
   } while (after);
@@ -198,18 +204,31 @@ async function* eachOf(list, query, signal) {
 export const eachGroup = (signal) => eachOf("groups", {}, signal);
 
 /**
+ * Yields the groups of a topic, each with its lag there.
+ * @param {string} name
+ * @param {AbortSignal} signal
+ */
+export async function* eachGroupOf(name, signal) {
+  for await (const group of eachGroup(signal)) {
+    const here = group.topics.find((topic) => topic.name === name);
+    if (here) yield { ...group, lag: here.lag, behind_retention: here.behind_retention, topics: [here] };
+  }
+}
+
+/**
  * Yields the topics that have a text in their name. The default log comes first, as if it were one.
  * @param {string} contains
  * @param {AbortSignal} [signal]
+ * @param {OnPage} [onPage]
  * @returns {AsyncGenerator<ListedTopic>}
  */
-export async function* eachTopic(contains, signal) {
+export async function* eachTopic(contains, signal, onPage) {
   if (DEFAULT_LOG.includes(contains.toLowerCase())) {
     /** @type {{logs: ListedLog[]}} */
     const { logs } = await request("v1/logs", { query: { contains: DEFAULT_LOG }, signal });
     yield* logs.map((log) => ({ ...log, partitions: 1, records: nRecordsOf(log) }));
   }
-  yield* eachOf("topics", { contains }, signal);
+  yield* eachOf("topics", { contains }, signal, onPage);
 }
 
 /** @param {Extent} log */

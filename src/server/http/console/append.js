@@ -1,13 +1,13 @@
 // The dialogs that write a record: a new one, one that is sent again, and a delete marker.
 
 import { ApiError, DEFAULT_LOG, eachTopic, errorView, logPath, request, sentence, topicPath } from "./api.js";
+import { ask } from "./ask.js";
 import { bytesOf, keyBytes } from "./bytes.js";
-import { ask } from "./dialogs.js";
 import { choice, element, field, problem, success, valuesOf } from "./dom.js";
 import { headerOf } from "./input.js";
 import { logLink, placeOf, titleOf, topicLink } from "./links.js";
 import { announce, chip, link } from "./parts.js";
-import { hasSchema, SchemaWarning } from "./schemas.js";
+import { namesSchema, SchemaWarning } from "./schemas.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
 /** @typedef {import("./api.js").Query} Query */
@@ -161,7 +161,7 @@ export async function sendAgain(log, record, outcome) {
   }
   const sender = new Sender();
   const warning = new SchemaWarning();
-  const check = (/** @type {string} */ topic) => value === null || hasSchema(record) || warning.check(topic);
+  const check = (/** @type {string} */ topic) => value === null || namesSchema(record) || warning.check(topic);
   const change = () => (sender.offer(undefined), check(valuesOf(form).topic));
   const attributes = { name: "topic", required: true, change };
   const note = "The copy has the same key, headers and value, and the present time. Its key chooses the partition.";
@@ -171,8 +171,8 @@ export async function sendAgain(log, record, outcome) {
     element("p", { class: "muted" }, note),
     warning.element,
   ];
-  /** @type {HTMLFormElement} */
-  const form = ask("Send the record again", content, ["Send", "primary"], async ({ topic }) => {
+  /** @type {{form: HTMLFormElement}} */
+  const { form } = ask("Send the record again", content, ["Send", "primary"], async ({ topic }) => {
     await warning.requireConsent();
     const copy = { key, headers, text, value, type };
     outcome.replaceChildren(...(await sender.toTopic(topic, { partition: "key", timestamp: "now" }, copy)));

@@ -23,12 +23,13 @@ const MAX_UNFOLDED_CHARACTERS = 120;
 /** Kafka's value for a record without a producer's timestamp. */
 const NO_TIMESTAMP = -1;
 
+/** @type {(log: import("./api.js").Partition, offset: bigint | string) => Promise<LogRecord>} */
+export const fetchRecord = ({ name, log_id }, offset) =>
+  request(`v1/${logPath(name)}/records/${offset}`, { query: { log_id, tags: true, ...DECODE } });
+
 /** @param {Address} address */
 export async function detailsView({ log, offset, tag }) {
-  /** @type {LogRecord} */
-  const record = await request(`v1/${logPath(log.name)}/records/${offset}`, {
-    query: { log_id: log.log_id, tags: true, ...DECODE },
-  });
+  const record = await fetchRecord(log, offset);
   if (record.tag !== tag) throw new ApiError(409, { detail: "the log has another record here now", hint: "reload" });
   const { key, decoded } = record;
   const mayProduce = log.permissions.includes("produce");

@@ -1,12 +1,18 @@
-// Every change is made in a dialog, which asks for confirmation.
+// The dialogs that create, configure, empty and delete a topic.
 
-import { errorView, request, topicPath } from "./api.js";
-import { button, choice, element, field, problem, show, success, valuesOf } from "./dom.js";
-import { counted, numberRanges, size } from "./format.js";
-import { go, overviewLink, topicLink } from "./links.js";
-import { announce } from "./parts.js";
+import { eachGroupOf, poll, request, topicPath, unitOf } from "./api.js";
+import { ask, nameCheck } from "./ask.js";
+import { choice, element, field, muted, problem, show, success } from "./dom.js";
+import { count, counted, exactSize, numberRanges, visible } from "./format.js";
+import { badInput } from "./input.js";
+import { overviewLink, topicLink } from "./links.js";
+import { announce, polled } from "./parts.js";
 
+/** @typedef {import("./api.js").Settings} Settings */
 /** @typedef {import("./api.js").Topic} Topic */
+/** @typedef {{setting: string, description: string, needs_confirmation: boolean}} Removal */
+
+const MAX_NAMED_GROUPS = 10;
 
 /** Each setting with its label, and an example unless it is on or off. */
 export const SETTINGS = [
@@ -38,106 +44,67 @@ const SWITCHES = {
 };
 
 /**
- * Stays open after an error, with all that was typed. Returns its form.
- * @param {string} title
- * @param {HTMLElement[]} content
- * @param {[text: string, style: string]} action
- * @param {(values: Record<string, string>) => Promise<string | void>} submit returns the link to go to, if any
- */
-export function ask(title, content, [text, style], submit) {
-  const outcome = element("div", { class: "stack" });
-  const confirm = element("button", { class: style }, text);
-  const buttons = element(
-    "div",
-    { class: "row end" },
-    button("Cancel", () => dialog.close()),
-    confirm,
-  );
-  const form = element("form", { class: "stack" }, element("h2", {}, title), ...content, outcome, buttons);
-  /** @type {HTMLDialogElement} */
-  const dialog = element("dialog", { "aria-label": title }, form);
-  dialog.addEventListener("close", () => dialog.remove());
-  form.addEventListener("submit", async (event) => {
-    event.preventDefault();
-    confirm.disabled = true;
-    try {
-      const next = await submit(valuesOf(form));
-      if (next) go(next);
-      dialog.close();
-    } catch (error) {
-      show(outcome, errorView(error));
-      confirm.disabled = false;
-    }
-  });
-  document.body.append(dialog);
-  dialog.showModal();
-  return form;
-}
-
-/**
- * A field that accepts only this name.
+ * A setting as it is typed. Only sizes are numbers.
+ * @param {Settings} settings
  * @param {string} name
  */
-export function nameCheck(name) {
-  const pattern = name.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&");
-  return field("Type its name to confirm", { name: "name", required: true, pattern, title: name });
+export function settingText(settings, name) {
+  const value = settings[name];
+  if (name === "compact" && !value) return "";
+  return typeof value === "number" ? exactSize(value) : `${value ?? ""}`;
 }
 
 /**
  * Describes a retention limit that waits for the end of compaction, if there is one.
- * @param {import("./api.js").Settings[string] | undefined} limit
+ * @param {Settings | undefined} waiting
+ * @param {string} name
  */
-export function waitingText(limit) {
-  return limit ? `${typeof limit === "number" ? size(limit) : limit} once compaction is off` : undefined;
-}
+export const waitingText = (waiting, name) =>
+  waiting?.[name] ? `${settingText(waiting, name)} once compaction is off` : undefined;
 
 /**
- * Says which limits a change of the topic may start or replace.
- * @param {Topic} topic
+ * @param {number} nPartitions
+ * @param {Settings} settings
+ * @param {Settings} [waiting] the limits that wait for the end of compaction
  */
-function retentionWarnings({ settings, waiting_retention: waiting, kafka_settings: kafka }) {
-  const warnings = [];
-  if (waiting) {
-    const age = waiting.retain_age && `older than ${waiting.retain_age}`;
-    const bytes = waiting.retain_bytes && `beyond ${size(Number(waiting.retain_bytes))} in a partition`;
-    const records = [age, bytes].filter(Boolean).join(" or ");
-    warnings.push(`Turning off compaction removes the records ${records}, unless you enter another limit.`);
-  }
-  if (kafka?.["retention.bytes"] === `${settings.retain_bytes}`) {
-    warnings.push("The size limit is Kafka's, so it is the least that is kept. A new one is the most.");
-  }
-  return warnings.map((text) => element("p", { class: "bad" }, text));
-}
-
-/**
- * @param {import("./api.js").Settings} settings
- * @param {import("./api.js").Settings} [waiting] the limits that wait for the end of compaction
- */
-function settingFields(settings, waiting) {
+function settingFields(nPartitions, settings, waiting) {
+  const least = `${nPartitions}`;
+  const partitions = field("Partitions", {
+    name: "partitions",
+    type: "number",
+    required: true,
+    min: least,
+    value: least,
+  });
   const fields = SETTINGS.map(([name, label, example]) =>
     name in SWITCHES
-      ? choice(label, { name }, SWITCHES[name], `${settings[name] ?? ""}`)
-      : field(label, { name, placeholder: waitingText(waiting?.[name]) ?? example, value: `${settings[name] ?? ""}` }),
+      ? choice(label, { name }, SWITCHES[name], settingText(settings, name))
+      : field(label, { name, placeholder: waitingText(waiting, name) ?? example, value: settingText(settings, name) }),
   );
   const note =
     "Where a field is empty, the server's setting applies; but a compacted topic has only its own retention.";
-  return [...fields, element("p", { class: "muted" }, note)];
+  return [element("div", { class: "pairs" }, partitions, ...fields), element("p", { class: "muted" }, note)];
 }
 
-/** @param {Record<string, string>} values */
+/**
+ * @param {Record<string, string>} values
+ * @returns {Settings}
+ */
 function settingsOf(values) {
-  const valueOf = (/** @type {string} */ name) =>
-    name in SWITCHES ? JSON.parse(values[name] || "null") : values[name].trim() || null;
-  return Object.fromEntries(SETTINGS.map(([name]) => [name, valueOf(name)]));
+  const valueOf = (/** @type {string[]} */ [name, label]) => {
+    const text = values[name].trim();
+    if (name in SWITCHES) return JSON.parse(text || "null");
+    // The API would take it for bytes, whereas people often mean gigabytes.
+    if (name.endsWith("_bytes") && /^[\d.]+$/.test(text))
+      throw badInput(`“${label}” needs a unit, as in ${text} MiB or ${text} GiB`);
+    return text || null;
+  };
+  return Object.fromEntries(SETTINGS.map((setting) => [setting[0], valueOf(setting)]));
 }
-
-/** @param {number} least */
-const partitionsField = (least) =>
-  field("Partitions", { name: "partitions", type: "number", required: true, min: `${least}`, value: `${least}` });
 
 export function createTopic() {
   const name = field("Name", { name: "name", required: true, pattern: "(?!\\s*\\.{0,2}\\s*$).*" });
-  ask("Create a topic", [name, partitionsField(1), ...settingFields({})], ["Create", "primary"], async (values) => {
+  ask("Create a topic", [name, ...settingFields(1, {})], ["Create", "primary"], async (values) => {
     const body = { partitions: Number(values.partitions), ...settingsOf(values) };
     await request(`v1/${topicPath(values.name.trim())}`, { method: "PUT", body });
     return topicLink(values.name.trim());
@@ -145,50 +112,105 @@ export function createTopic() {
 }
 
 /** @param {Topic} topic */
-export function configureTopic(topic) {
-  const { name, partitions, settings, logs } = topic;
-  const warnings = [
-    "All partitions get these settings.",
-    "Compaction, or a shorter retention, removes old records for good.",
-    "Partitions can't be removed, and new ones change where a key goes.",
+function configurationOf({ partitions, settings, waiting_retention, kafka_settings: kafka }) {
+  const notes = [
+    "All partitions get these settings. Partitions can't be removed, and new ones change where a key goes.",
   ];
-  const content = [
-    partitionsField(partitions),
-    ...settingFields(settings, topic.waiting_retention),
-    ...retentionWarnings(topic),
-    element("p", {}, warnings.join(" ")),
-  ];
-  ask(`Configure ${name}`, content, ["Save", "primary"], async (values) => {
-    // Somebody else may have changed the others meanwhile.
-    const changed = Object.entries(settingsOf(values)).filter(([key]) =>
-      logs.some((log) => values[key] !== `${log.settings[key] ?? ""}`),
-    );
-    const grown = Number(values.partitions) === partitions ? undefined : Number(values.partitions);
-    await request(`v1/${topicPath(name)}`, {
-      method: "PATCH",
-      body: { partitions: grown, ...Object.fromEntries(changed) },
-    });
-    return topicLink(name, { tab: "settings" });
-  });
+  if (kafka?.["retention.bytes"] === `${settings.retain_bytes}`)
+    notes.push("The size limit is Kafka's, so it is the least that is kept. A new one is the most.");
+  return [...settingFields(partitions, settings, waiting_retention), element("p", {}, notes.join(" "))];
 }
 
-/** @param {Topic} topic */
-export function deleteTopic({ name, logs }) {
-  const warning = element(
-    "p",
-    {},
-    `The records and cursors of its ${counted(logs.length, "partition")} can't be restored.`,
-  );
-  ask(`Delete ${name}`, [warning, nameCheck(name)], ["Delete", "danger"], async () => {
+/**
+ * The fields follow what others change while the dialog is open.
+ * @param {Topic} topic
+ * @param {() => Promise<Topic>} read
+ */
+export function configureTopic(topic, read) {
+  const path = `v1/${topicPath(topic.name)}`;
+  const fields = element("div", { class: "stack" }, ...configurationOf(topic));
+  const { signal } = ask(`Configure ${topic.name}`, [fields], ["Save", "primary"], async (values) => {
+    // Sending the other settings, too, could undo a change that somebody has just made.
+    const changed = Object.entries(settingsOf(values)).filter(([key]) =>
+      topic.logs.some((log) => values[key] !== settingText(log.settings, key)),
+    );
+    const grown = Number(values.partitions) === topic.partitions ? undefined : Number(values.partitions);
+    const body = { partitions: grown, ...Object.fromEntries(changed) };
+    const save = async () => (await request(path, { method: "PATCH", body }), location.hash);
+
+    /** @type {{needs_confirmation: boolean, removals: Removal[]}} */
+    const { needs_confirmation, removals } = await request(`${path}/forecast`, { method: "POST", body, isRead: true });
+    if (!needs_confirmation) return save();
+    return { content: removalViews(removals), action: ["Save and remove", "danger"], submit: save };
+  });
+  // The view behind the dialog shows an error, and so does saving.
+  const refresh = async () => show(fields, ...configurationOf((topic = await read())));
+  poll(signal, refresh, () => {});
+}
+
+/** @param {Removal[]} removals */
+function removalViews(removals) {
+  const sentences = removals
+    .filter((removal) => removal.needs_confirmation)
+    .map(({ setting, description }) => {
+      const actor = ["retain_age", "retain_bytes"].includes(setting) ? "Retention" : "Compaction";
+      return element("p", { class: "bad" }, `${actor} will remove ${description}.`);
+    });
+  return [...sentences, element("p", {}, "Nothing was changed yet. Removed records can't be restored.")];
+}
+
+/**
+ * Names a topic's records, and the groups that read them.
+ * @param {Topic} topic
+ * @param {AbortSignal} signal
+ */
+async function lossesOf(topic, signal) {
+  const groups = [];
+  for await (const { name, lag } of eachGroupOf(topic.name, signal))
+    groups.push(`${visible(name)} (lag ${count(lag)})`);
+  const named = groups.slice(0, MAX_NAMED_GROUPS);
+  if (groups.length > named.length) named.push(`${count(groups.length - named.length)} more`);
+  const bound = topic.problem ? "at least " : unitOf(topic) === "record" ? "" : "up to ";
+  const records = `${bound}${counted(topic.records, "record")} in ${counted(topic.logs.length, "partition")}`;
+  const readers = groups.length
+    ? `It is read by ${counted(groups.length, "group")}: ${new Intl.ListFormat("en").format(named)}.`
+    : "No group that you may see reads it.";
+  return [element("p", { class: "bad" }, `This removes ${records}, for good.`), element("p", {}, readers)];
+}
+
+/**
+ * Asks before all records of a topic are removed.
+ * @param {"Delete" | "Empty"} verb
+ * @param {string} name
+ * @param {() => Promise<Topic>} read
+ * @param {import("./ask.js").Submit} remove
+ */
+function askToRemove(verb, name, read, remove) {
+  const losses = element("div", { class: "stack" }, muted("Loading…"));
+  const rest =
+    verb === "Delete" ? "Its cursors, and the groups' offsets in it, go too." : "Its settings and groups stay.";
+  const content = [losses, element("p", {}, rest), nameCheck(name)];
+  const { signal } = ask(`${verb} ${name}`, content, [verb, "danger"], remove);
+  polled(losses, signal, async () => lossesOf(await read(), signal));
+}
+
+/**
+ * @param {string} name
+ * @param {() => Promise<Topic>} read
+ */
+export function deleteTopic(name, read) {
+  askToRemove("Delete", name, read, async () => {
     await request(`v1/${topicPath(name)}`, { method: "DELETE" });
     return overviewLink();
   });
 }
 
-/** @param {Topic} topic */
-export function emptyTopic({ name, logs }) {
-  const warning = `The records of its ${counted(logs.length, "partition")} can't be restored. Its settings and groups stay.`;
-  ask(`Empty ${name}`, [element("p", {}, warning), nameCheck(name)], ["Empty", "danger"], async () => {
+/**
+ * @param {string} name
+ * @param {() => Promise<Topic>} read
+ */
+export function emptyTopic(name, read) {
+  askToRemove("Empty", name, read, async () => {
     /** @type {{partitions: {partition: number, lowest_offset: bigint, append_offset: bigint}[]}} */
     const { partitions } = await request(`v1/${topicPath(name)}/truncate`, { method: "POST", body: { before: "end" } });
     const left = partitions.filter((each) => each.lowest_offset < each.append_offset).map((each) => each.partition);

@@ -36,12 +36,13 @@ export class Download {
 
   /**
    * @param {import("./api.js").Query | undefined} filter
+   * @param {import("./input.js").Span | undefined} span
    * @param {AbortSignal} signal
    * @param {(view: HTMLElement) => void} report shows the progress, and then the outcome
    */
-  constructor(filter, signal, report) {
+  constructor(filter, span, signal, report) {
     // Only the response to a filter says where to continue.
-    this.#filter = { ...(filter ?? { grep: "^" }), ...DECODE, decode: true };
+    this.#filter = { ...(filter ?? { grep: "^" }), ...span, ...DECODE, decode: true };
     this.#isSearch = filter !== undefined;
     this.#signal = signal;
     this.#report = report;

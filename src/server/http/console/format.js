@@ -36,6 +36,19 @@ export function size(bytes) {
   return power ? `${(bytes / 1024 ** power).toFixed(1)} ${"KMGT"[power - 1]}iB` : `${bytes} B`;
 }
 
+/**
+ * A size as it can be typed, without rounding: `10 GiB`, `1.5 GB`, `1000 B`.
+ * @param {number} bytes
+ */
+export function exactSize(bytes) {
+  const units = [4, 3, 2, 1].flatMap((power) => [
+    { name: `${"KMGT"[power - 1]}iB`, length: 1024 ** power },
+    { name: `${"KMGT"[power - 1]}B`, length: 1000 ** power },
+  ]);
+  const unit = units.find(({ length }) => bytes >= length && bytes % (length / 4) === 0);
+  return unit ? `${bytes / unit.length} ${unit.name}` : `${bytes} B`;
+}
+
 /** @param {number} seconds */
 export const duration = (seconds) =>
   seconds < 1 ? `${Number((seconds * 1000).toPrecision(2))} ms` : `${seconds.toFixed(1)} s`;
@@ -48,9 +61,12 @@ export function time(when) {
   const minutes = -Math.round(new Date(when).getTimezoneOffset());
   const local = new Date(new Date(when).getTime() + minutes * 60_000);
   if (!(local.getUTCFullYear() >= 0 && local.getUTCFullYear() <= 9999)) return `${when}`;
-  const zone = (minutes < 0 ? "-" : "+") + new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
-  return `${local.toISOString().slice(0, 23).replace("T", " ")} ${zone}`;
+  return `${local.toISOString().slice(0, 23).replace("T", " ")} ${utcOffset(minutes)}`;
 }
+
+/** @param {number} minutes ahead of UTC */
+export const utcOffset = (minutes) =>
+  (minutes < 0 ? "-" : "+") + new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
 
 /** @param {string} character */
 export const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;

@@ -1,7 +1,7 @@
 // The view of a consumer group: its lag in each partition and its members, and the dialogs that reset and delete it.
 
 import { errorView, groupPath, request, sentence } from "./api.js";
-import { ask, nameCheck } from "./dialogs.js";
+import { ask, nameCheck } from "./ask.js";
 import {
   button,
   card,
@@ -19,7 +19,7 @@ import {
 } from "./dom.js";
 import { count, counted, numberRanges, time, visible } from "./format.js";
 import { BEHIND_RETENTION } from "./groups.js";
-import { withZone } from "./input.js";
+import { timeOf } from "./input.js";
 import { groupLink, groupsLink, logLink, topicLink } from "./links.js";
 import { link, polled, trail } from "./parts.js";
 import { max } from "./scan.js";
@@ -33,8 +33,12 @@ import { max } from "./scan.js";
  *   lag: bigint, behind_retention: boolean, member: string | null, updated: string | null,
  *   problem: string | null}} Position
  */
-/** @typedef {import("./api.js").ListedGroup & {assignments: Member[], partitions: Position[]}} Group */
+/**
+ * @typedef {import("./api.js").ListedGroup & {assignments: Member[], partitions: Position[], may_reset: string[],
+ *   may_delete: boolean}} Group
+ */
 /** @typedef {{partition: number, previous_offset: bigint | null, offset: bigint, lag: bigint}} Move */
+/** @typedef {{topic: string, partitions: Move[]}} Plan */
 
 /**
  * @param {string} name
@@ -55,8 +59,8 @@ export async function groupView(name, _parameters, signal) {
   return [
     row(
       title,
-      group.topics.length > 0 && button("Reset offsets", () => resetGroup(group)),
-      button("Delete group", () => deleteGroup(group), "danger"),
+      group.may_reset.length > 0 && button("Reset offsets", () => resetGroup(group, read)),
+      group.may_delete && button("Delete group", () => deleteGroup(group), "danger"),
     ),
     polled(details, signal, async () => detailsOf((group = await read()))),
   ];
@@ -146,21 +150,28 @@ function forceOption({ members }) {
   ];
 }
 
-/** @param {Group} group */
-function resetGroup(group) {
-  /** @type {(values: Record<string, string>, dry_run: boolean) => Promise<{partitions: Move[]}>} */
-  const reset = ({ topic, to, time, force }, dry_run) => {
-    const target = to === "time" ? `@${withZone(time).replace(/^@/, "")}` : to;
-    const body = { topic, to: target, dry_run, force: Boolean(force) };
-    return request(`v1/${groupPath(group.name)}/reset`, { method: "POST", body });
+/**
+ * @param {Group} group
+ * @param {() => Promise<Group>} read
+ */
+function resetGroup(group, read) {
+  /**
+   * Where the preview has moved the group. A time such as `1h` or `10:30` may mean another place a moment later.
+   * @type {Promise<string>}
+   */
+  let target;
+  /** @type {(values: Record<string, string>, dry_run: boolean) => Promise<Plan>} */
+  const reset = async ({ topic, force }, dry_run) => {
+    const body = { topic, to: await target, dry_run, force: Boolean(force) };
+    return request(`v1/${groupPath(group.name)}/reset`, { method: "POST", body, isRead: dry_run });
   };
-  const when = field("Time", { name: "time", value: "1h", placeholder: "1h, yesterday, 2026-12-19 10:00" });
+  const when = field("Time", { name: "time", value: "1h", placeholder: "1h, yesterday 22:00, 2026-12-19 10:00" });
   const preview = element("div", { class: "stack preview" });
   const content = [
     choice(
       "Topic",
       { name: "topic" },
-      group.topics.map(({ name }) => [name, name]),
+      group.may_reset.map((name) => [name, name]),
     ),
     choice("Continue at", { name: "to" }, [
       ["start", "the oldest record"],
@@ -171,7 +182,7 @@ function resetGroup(group) {
     preview,
     ...forceOption(group),
   ];
-  const form = ask(`Reset ${visible(group.name)}`, content, ["Reset", "danger"], async (values) => {
+  const { form, signal } = ask(`Reset ${visible(group.name)}`, content, ["Reset", "danger"], async (values) => {
     await reset(values, false);
     return groupLink(group.name);
   });
@@ -180,21 +191,32 @@ function resetGroup(group) {
     const values = valuesOf(form);
     const number = ++nPreviews;
     when.hidden = values.to !== "time";
-    const views = await reset(values, true).then(movesView, (error) => [errorView(error)]);
+    target = when.hidden ? Promise.resolve(values.to) : timeOf(values.time, signal).then((time) => time.offset);
+    const views = await Promise.all([reset(values, true), read()]).then(
+      ([plan, now]) => movesView(plan, now),
+      (error) => [errorView(error)],
+    );
     if (number === nPreviews) show(preview, ...views);
   };
   form.addEventListener("input", showPreview);
   showPreview();
 }
 
-/** @param {{partitions: Move[]}} plan */
-function movesView({ partitions }) {
-  const total = partitions.reduce((sum, { lag }) => sum + lag, 0n);
+/**
+ * @param {Plan} plan
+ * @param {Group} group
+ */
+function movesView({ topic, partitions }, group) {
+  const sum = (/** @type {{lag: bigint}[]} */ parts) => parts.reduce((total, { lag }) => total + lag, 0n);
+  const others = group.topics.filter(({ name }) => name !== topic);
+  const total = count(sum(partitions) + sum(others));
+  const elsewhere = others.length > 1 ? "its other topics" : others[0]?.name;
+  const shares = elsewhere ? `: ${count(sum(partitions))} in ${topic}, and ${count(sum(others))} in ${elsewhere}` : "";
   const rows = partitions.map(({ partition, previous_offset, offset, lag }) => {
     return [`${partition}`, `${previous_offset ?? "none"}`, `${offset}`, count(lag)];
   });
   return [
-    element("p", { role: "status" }, `The group will have a lag of ${count(total)}.`),
+    element("p", { role: "status" }, `The group will have a lag of ${total}${shares}.`),
     table([["Partition"], ["Offset now", "number"], ["New offset", "number"], ["Lag", "number"]], rows),
   ];
 }

@@ -1,8 +1,15 @@
 // Turns what people type or paste into what the API takes.
 
-import { ApiError } from "./api.js";
+import { ApiError, request, statusOf } from "./api.js";
 import { bytesOf, nameOf, rawOf } from "./bytes.js";
-import { time, visible } from "./format.js";
+import { utcOffset, visible } from "./format.js";
+
+/** @typedef {{since?: string, until?: string}} Span */
+/**
+ * Where a list of records starts: the parameter `offset` of a read, and the span if it has times. `withZone` replaces
+ * a text that would mean another time tomorrow, or elsewhere.
+ * @typedef {{offset: string, span?: Span, withZone?: string}} Start
+ */
 
 /** The server's limit. */
 const MAX_PATTERN_BYTES = 1024;
@@ -11,7 +18,7 @@ const MAX_PATTERN_BYTES = 1024;
 export const MAX_CHIP_CHARACTERS = 4096;
 
 /** @param {string} detail */
-const badInput = (detail) => new ApiError(400, { detail });
+export const badInput = (detail) => new ApiError(400, { detail });
 
 /**
  * The hex digits in a text that was copied from a binary value: from its line in the list, or from its dump.
@@ -55,22 +62,6 @@ export function headerOf(typed) {
   const parts = typed.match(/^\s*((?:\\.|[^=:\\])*)(?:=|: *)(.*)$/s);
   if (!parts) throw badInput(`\`${typed}\` is not a header: use NAME=VALUE or NAME:VALUE`);
   return { name: nameOf(parts[1]), ...bytesOf(parts[2]) };
-}
-
-/**
- * Adds the browser's zone to times that have none, so that they mean what is shown, and a link means the same anywhere.
- * @param {string} typed a time, or a range of them
- */
-export function withZone(typed) {
-  const times = /today|yesterday|(\d{4}-\d\d-\d\d)(?:[T ](\d\d(?::\d\d(?!\d)){0,2}(?:\.\d+)?))?( ?[+\-[ZUG])?/gi;
-  return typed.trim().replace(times, (whole, day, clock = "00:00", zone) => {
-    if (zone) return whole;
-    const today = new Date();
-    if (/^y/i.test(whole)) today.setDate(today.getDate() - 1);
-    day ??= time(today.getTime()).slice(0, 10);
-    const local = new Date(`${day}T${clock.padEnd(5, ":00")}`).getTime();
-    return Number.isNaN(local) ? whole : `${day} ${clock} ${time(local).slice(-6)}`;
-  });
 }
 
 /**
@@ -119,13 +110,49 @@ function headerFilter(typed) {
 }
 
 /**
- * The parameter `offset` of a read. A time needs no `@` here.
+ * Adds the offset that the browser's zone has at a time, unless that time is in UTC.
+ * @param {string | null} time
+ */
+function zoned(time) {
+  if (!time || time.endsWith("Z")) return time ?? undefined;
+  const minutes = Math.round((Date.parse(`${time}Z`) - Date.parse(time)) / 60_000);
+  return `${time.replace("T", " ").replace(/:00$/, "")} ${utcOffset(minutes)}`;
+}
+
+/**
+ * Lets the server parse a time or a span, as `read --since` does. A time without a zone is in the browser's.
+ * @param {string} typed
+ * @param {AbortSignal} signal
+ * @returns {Promise<Start>}
+ */
+export async function timeOf(typed, signal) {
+  const query = { text: typed.trim(), utc_offset: -60 * new Date().getTimezoneOffset() };
+  if (!query.text) throw badInput("enter a time");
+  /** @type {{since: string | null, until: string | null}} */
+  const parsed = await request("v1/time", { query, signal }).catch((error) => {
+    throw statusOf(error) === 400 ? badInput(error.message.replace(/^.*?`text`: /, "")) : error;
+  });
+  const since = zoned(parsed.since);
+  const until = zoned(parsed.until);
+  const text = until ? `${since ?? ""}:${until}` : `${since}`;
+  const isLocal = [parsed.since, parsed.until].some((time) => time && !time.endsWith("Z"));
+  return { offset: since ? `@${text}` : `:@${until}`, span: { since, until }, withZone: isLocal ? text : undefined };
+}
+
+/**
+ * In one partition, a number is an offset and `A:B` is a range of them, unless that is a time of day.
  * @param {string} typed
  * @param {number} nPartitions
+ * @param {AbortSignal} signal
+ * @returns {Promise<Start>}
  */
-export function offsetOf(typed, nPartitions) {
-  const text = typed.trim();
-  const isOffset = /^(\d+|\d*:\d*)$/.test(text);
-  if (isOffset && nPartitions > 1) throw badInput("each partition has offsets of its own: choose one, or type a time");
-  return isOffset || /^(start|end|-\d+|:?@.*)$/.test(text) ? text : `@${text}`;
+export async function startOf(typed, nPartitions, signal) {
+  const offset = typed.trim();
+  if (/^(|start|end|-\d+)$/.test(offset)) return { offset };
+  if (!/^(\d+|\d*:\d*)$/.test(offset)) return timeOf(offset, signal);
+  if (nPartitions === 1 && !/^([01]?\d|2[0-3]):[0-5]\d$/.test(offset)) return { offset };
+  return timeOf(offset, signal).catch((error) => {
+    if (statusOf(error) !== 400) throw error;
+    throw badInput("each partition has offsets of its own: choose one, or type a time");
+  });
 }

@@ -51,6 +51,12 @@ export function currentLink() {
 }
 
 /**
+ * Changes the address without showing the view anew.
+ * @param {string} link
+ */
+export const replaceLink = (link) => history.replaceState(null, "", link);
+
+/**
  * Also shows the view anew if it is the current one.
  * @param {string} link
  */

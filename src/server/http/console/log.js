@@ -2,7 +2,7 @@
 
 import { DEFAULT_LOG, errorView, logPath, nRecordsOf, request, statusOf, unitOf } from "./api.js";
 import { appendToLog } from "./append.js";
-import { SETTINGS, waitingText } from "./dialogs.js";
+import { SETTINGS, settingText, waitingText } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, table } from "./dom.js";
 import { count, counted, size, time, visible } from "./format.js";
 import { groupLink, logLink, overviewLink, placeOf, topicLink } from "./links.js";
@@ -20,14 +20,18 @@ import { RecordsView } from "./records.js";
  * @param {AbortSignal} signal
  */
 export async function logView(name, parameters, signal) {
+  /**
+   * The log as it was last read, with which a dialog opens.
+   * @type {Log}
+   */
+  let log;
   /** @returns {Promise<Log>} */
-  const read = () => request(`v1/${logPath(name)}`, { query: { allow_unconfirmed: true }, signal });
+  const read = async () => (log = await request(`v1/${logPath(name)}`, { query: { allow_unconfirmed: true }, signal }));
   const linkTo = (/** @type {import("./api.js").Query} */ query) => logLink(name, query);
   const { topic, partition } = placeOf(visible(name));
   const steps = name === DEFAULT_LOG ? [name] : [link(topicLink(topic), topic), `partition ${partition}`];
   const title = trail(link(overviewLink(), "Topics"), ...steps);
   const announced = takeAnnounced();
-  let log;
   try {
     log = await read();
   } catch (error) {
@@ -40,7 +44,11 @@ export async function logView(name, parameters, signal) {
   const settings = () =>
     name === DEFAULT_LOG
       ? card(empty("The default log has the settings of the server's flags."))
-      : card(settingsTable(log), row(link(topicLink(topic, { tab: "settings" }), "Change them for the topic")));
+      : card(
+          polled(element("div", {}, settingsTable(log)), signal, async () => [settingsTable(await read())]),
+          log.permissions.includes("admin") &&
+            row(link(topicLink(topic, { tab: "settings" }), "Change them for the topic")),
+        );
   const views = {
     Records: () => new RecordsView(source, parameters, signal).element,
     Cursors: !log.cursors_denied && (() => cursorsView(log, signal)),
@@ -51,7 +59,7 @@ export async function logView(name, parameters, signal) {
     row(title, append),
     polled(element("div", { class: "stack" }, ...summaryOf(log)), signal, async () => summaryOf(await read())),
     ...announced,
-    ...tabs(views, parameters.tab, linkTo),
+    ...tabs(views, parameters, linkTo),
   ];
 }
 
@@ -118,17 +126,14 @@ export function cursorsView({ name: log, log_id }, signal) {
   });
 }
 
-/**
- * @param {import("./api.js").Access} source a log or a topic
- * @param {import("./api.js").Compression} [compression] that of a topic
- */
-export function settingsTable({ settings, waiting_retention: waiting }, compression) {
+/** @param {import("./api.js").Access & {compression?: import("./api.js").Compression}} source a log or a topic */
+export function settingsTable({ settings, waiting_retention: waiting, compression }) {
   const ofServer = settings.compact ? "no limit while it is compacted, then as the server" : undefined;
   const otherwise = compression?.type === null ? undefined : "as the producers or the server";
   /** @type {Record<string, string | undefined>} */
   const defaults = {
-    retain_age: waitingText(waiting?.retain_age) ?? ofServer,
-    retain_bytes: waitingText(waiting?.retain_bytes) ?? ofServer,
+    retain_age: waitingText(waiting, "retain_age") ?? ofServer,
+    retain_bytes: waitingText(waiting, "retain_bytes") ?? ofServer,
     compact: "no",
     compress: compression?.codec ? `yes, because its producers use ${compression.codec}` : otherwise,
     compact_min_lag: "0s",
@@ -137,7 +142,7 @@ export function settingsTable({ settings, waiting_retention: waiting }, compress
   const shown = (/** @type {string} */ name) => {
     const value = settings[name];
     if (typeof value === "boolean") return value ? "yes" : "no";
-    return typeof value === "number" ? size(value) : (value ?? muted(defaults[name] ?? "as the server"));
+    return settingText(settings, name) || muted(defaults[name] ?? "as the server");
   };
   return table(
     [["Setting"], ["Value"]],

@@ -107,9 +107,13 @@ function topicsView(parameters, signal) {
   const { contains = "" } = parameters;
   /** @type {{at: number, records: Map<string, number>}} */
   let last = { at: 0, records: new Map() };
+  const action = Object.assign(button("Create topic", createTopic), { hidden: true });
   const read = async () => {
     const topics = [];
-    for await (const topic of eachTopic(contains, signal)) topics.push(topic);
+    let mayCreate = false;
+    for await (const topic of eachTopic(contains, signal, (page) => page.may_create && (mayCreate = true)))
+      topics.push(topic);
+    action.hidden = !mayCreate;
     const at = performance.now() / 1000;
     const items = topics.map((topic) => {
       return { ...topic, perSecond: (Number(topic.records) - (last.records.get(topic.name) ?? NaN)) / (at - last.at) };
@@ -120,11 +124,10 @@ function topicsView(parameters, signal) {
     const isNew = !contains && hasDefault && topics.length === 1 && !topics[0].records;
     const none = contains ? "No topic has such a name." : "There is no topic that you may see.";
     const note = isNew
-      ? "Nothing is stored yet. Create a topic, or open @default and append a record."
+      ? `Nothing is stored yet.${mayCreate ? " Create a topic, or open @default and append a record." : ""}`
       : !topics.length && none;
     return { items, total, note: note && empty(note) };
   };
-  const action = button("Create topic", createTopic);
   return listView(
     { title: "Topics", noun: "topic", columns: COLUMNS, read, action, linkTo: overviewLink },
     parameters,

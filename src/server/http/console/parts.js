@@ -22,16 +22,16 @@ export const trail = (...steps) =>
   element("h1", {}, ...steps.flatMap((step, index) => [index > 0 && muted(" / "), step]));
 
 /**
- * The tabs, and the view of the current one.
+ * The tabs, and the view of the current one. A search outlasts a visit to another tab.
  * @param {Record<string, (() => HTMLElement) | false>} views by title
- * @param {string | undefined} chosen
+ * @param {import("./links.js").Parameters} parameters
  * @param {(query: Query) => string} linkTo
  */
-export function tabs(views, chosen, linkTo) {
+export function tabs(views, parameters, linkTo) {
   const offered = Object.entries(views).flatMap(([title, view]) => (view ? [{ title, view }] : []));
-  const current = offered.find(({ title }) => title.toLowerCase() === chosen) ?? offered[0];
+  const current = offered.find(({ title }) => title.toLowerCase() === parameters.tab) ?? offered[0];
   const links = offered.map(({ title }, index) => {
-    const href = linkTo({ tab: index > 0 && title.toLowerCase() });
+    const href = linkTo({ ...parameters, open: "", tab: index > 0 && title.toLowerCase() });
     return element("a", { id: `tab-${index}`, href, "aria-current": title === current.title && "page" }, title);
   });
   return [element("nav", { class: "tabs" }, ...links), current.view()];

@@ -3,12 +3,12 @@
 
 import { errorView } from "./api.js";
 import { shortTypes, shownRecord } from "./decoded.js";
-import { detailsView } from "./details.js";
-import { element, muted } from "./dom.js";
+import { detailsView, fetchRecord } from "./details.js";
+import { element, muted, problem } from "./dom.js";
 import { counted, time, visible } from "./format.js";
 import { keyLine } from "./key.js";
 import { valueLine } from "./line.js";
-import { logLink, titleOf } from "./links.js";
+import { logLink, placeOf, titleOf } from "./links.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
 
@@ -50,22 +50,38 @@ export function heldBackView(partitions) {
 export function recordItem(log, record) {
   const shown = shownRecord(record);
   const { offset, tag, timestamp, key } = shown;
+  const id = `${placeOf(log.name).partition}-${offset}`;
   const types = visible(shortTypes(record));
   const warning = record.decoded?.value_warning ?? record.decoded?.key_warning;
   const mark = warning && element("span", { class: "bad", title: visible(warning) }, "(warning) ");
   const opener = element("button", { class: "opener", "aria-label": `Record ${offset}`, "aria-expanded": "false" });
   const item = element(
     "li",
-    { class: "record" },
+    { class: "record", "data-id": id },
     opener,
     element("span", { class: "partition" }, `${log.partition ?? 0}`),
-    element("a", { href: logLink(log.name, { offset }) }, `${offset}`),
+    element("a", { href: logLink(log.name, { offset, open: id }) }, `${offset}`),
     element("time", { datetime: timestamp }, timestamp && time(timestamp)),
     element("span", { class: "key" }, key !== undefined && keyLine(key)),
     element("span", { class: "value" }, mark, types !== "" && muted(`${types} `), valueLine(shown)),
   );
   item.addEventListener("click", toggler(item, opener, { log, offset, tag }));
   return item;
+}
+
+/**
+ * Fetches the record that a link names, or says why it can't.
+ * @param {Partition[]} partitions
+ * @param {string} id its partition and its offset, as in `0-17`
+ */
+export async function linkedItem(partitions, id) {
+  const [, partition, offset] = id.match(/^(\d+)-(\d+)$/) ?? [];
+  const log = partitions.find(({ name }) => placeOf(name).partition === partition);
+  if (!log) return element("li", {}, problem("The link names a record of no partition here"));
+  return fetchRecord(log, offset).then(
+    (record) => recordItem(log, record),
+    (error) => element("li", {}, errorView(error, "The link's record can't be shown")),
+  );
 }
 
 /**

@@ -6,9 +6,10 @@ import { undecodedText } from "./decoded.js";
 import { button, card, element, empty, problem, show } from "./dom.js";
 import { Download } from "./download.js";
 import { count, counted } from "./format.js";
-import { filterOf, offsetOf, unusedOptions } from "./input.js";
+import { filterOf, startOf, unusedOptions } from "./input.js";
+import { replaceLink } from "./links.js";
 import { drain, failureViews, firstBatch, merge } from "./merge.js";
-import { heldBackView } from "./record.js";
+import { heldBackView, linkedItem } from "./record.js";
 import { max, min, nUndecodedOf, rangeOf, Scan } from "./scan.js";
 import { searchForm } from "./search.js";
 import { LIVE_RECORDS, Tail } from "./tail.js";
@@ -42,10 +43,10 @@ const undecodedView = (nRecords) =>
 
 /**
  * The newest record comes first, unless the parameter `offset` names a start. `before` or `after` has an offset for each
- * partition, and names the page that ends or begins there.
+ * partition, and names the page that ends or begins there. `open` lists the opened records.
  */
 export class RecordsView {
-  #list = element("ol");
+  #list = element("ol", { click: () => this.#noteOpened() });
   /** Stands at the end of the list where newer records would be. */
   #heldBack = element("div");
   #notice = element("div", { class: "parts", hidden: true });
@@ -55,9 +56,14 @@ export class RecordsView {
   #paging = element("div", { class: "row end" });
   /** @type {Query | undefined} */
   #filter;
+  /** @type {import("./input.js").Start} */
+  #start = { offset: "" };
+  #form;
   #source;
   #parameters;
   #signal;
+  /** The ids of the records that the link names as open, until they are. */
+  #linked;
 
   /**
    * @param {Source} source
@@ -68,16 +74,17 @@ export class RecordsView {
     this.#source = source;
     this.#parameters = parameters;
     this.#signal = signal;
+    this.#linked = [...new Set(parameters.open ? parameters.open.split(".") : [])].slice(0, PAGE_RECORDS);
     const titles = ["", "Partition", "Offset", "Time", "Key", "Value"].map((title) => element("span", {}, title));
     const style = `records${parameters.live ? " live" : ""}${source.partitions.length > 1 ? " partitioned" : ""}`;
     const records = element("div", { class: style }, element("div", { class: "titles" }, ...titles), this.#list);
     const parts = parameters.offset && !parameters.live ? [records, this.#heldBack] : [this.#heldBack, records];
     const bar = element("div", { class: "row status" }, this.#status, this.#download);
     this.#download.hidden = true;
-    const form = searchForm(source, parameters);
+    this.#form = searchForm(source, parameters);
     const unused = unusedOptions(parameters);
     const note = unused && element("p", { class: "unused", role: "note" }, unused);
-    this.element = card(form, note, bar, this.#saved, ...parts, this.#notice, this.#paging);
+    this.element = card(this.#form, note, bar, this.#saved, ...parts, this.#notice, this.#paging);
     this.#run().catch((error) => {
       this.#notify(errorView(error));
       show(this.#status, parameters.live ? "Stopped" : "Not complete");
@@ -96,10 +103,39 @@ export class RecordsView {
     this.#notice.hidden = !this.#notice.hasChildNodes();
   }
 
-  /** @param {Query} place */
+  /**
+   * Puts a change of the view's state into its address.
+   * @param {import("./links.js").Parameters} changes
+   */
+  #remember(changes) {
+    this.#parameters = { ...this.#parameters, ...changes };
+    if (!this.#signal.aborted) replaceLink(this.#source.link(this.#parameters));
+  }
+
+  #noteOpened() {
+    const opened = [...this.#list.querySelectorAll(".record:has(> .details)")];
+    const open = opened.map((item) => item.getAttribute("data-id")).join(".");
+    if (open !== (this.#parameters.open ?? "")) this.#remember({ open });
+  }
+
+  /** New records may have pushed a link's record off its page. It then stands above the others. */
+  async #openLinked() {
+    const find = (/** @type {string} */ id) => this.#list.querySelector(`[data-id="${CSS.escape(id)}"]`);
+    const ids = this.#linked.splice(0);
+    const absent = ids.filter((id) => !find(id));
+    const items = await Promise.all(absent.map((id) => linkedItem(this.#source.partitions, id)));
+    if (items.length) this.#list.prepend(...items, element("li", { class: "held muted" }, "The page as it is now:"));
+    const openers = ids.flatMap((id) => find(id)?.querySelector("button") ?? []);
+    for (const opener of openers) if (opener.ariaExpanded === "false") opener.click();
+    openers[0]?.scrollIntoView({ block: "center" });
+  }
+
+  /**
+   * The link to another page of the same search.
+   * @param {Query} place
+   */
   #href(place) {
-    const { text, grep, regex, invert, ignore_case, key, header, partition, offset } = this.#parameters;
-    return this.#source.link({ text, grep, regex, invert, ignore_case, key, header, partition, offset, ...place });
+    return this.#source.link({ ...this.#parameters, live: "", before: "", after: "", open: "", ...place });
   }
 
   /**
@@ -119,39 +155,66 @@ export class RecordsView {
   }
 
   /**
-   * The range of each partition that the parameters leave for this page and those after it.
-   * @param {Partition[]} partitions
-   * @param {import("./links.js").Parameters} parameters
+   * Parses the starting point. A time gets its date and its zone, so that the link means the same anywhere.
+   * @param {number} nPartitions
    */
-  async #ranges(partitions, { offset = "", before, after }) {
+  async #findStart(nPartitions) {
+    const { offset = "" } = this.#parameters;
+    this.#start = await startOf(offset, nPartitions, this.#signal);
+    const { withZone } = this.#start;
+    if (!withZone) return;
+    this.#remember({ offset: withZone });
+    const input = /** @type {HTMLInputElement} */ (this.#form.elements.namedItem("offset"));
+    if (input.value === offset) input.value = withZone;
+  }
+
+  /**
+   * The range that the starting point leaves of each partition.
+   * @param {Partition[]} partitions
+   * @param {boolean} isFurtherPage such a page doesn't need a first offset, which may have been removed by now
+   */
+  async #wanted(partitions, isFurtherPage) {
+    const { offset } = this.#start;
     const ranges = partitions.map((each) => ({ from: each.lowest_offset, end: each.next_offset }));
+    if (!offset || offset === "start" || (isFurtherPage && !offset.includes(":"))) return ranges;
+    await drain([...partitions.entries()], async ([index, partition]) => {
+      // The summary reports a log that can't be read.
+      if (partition.segments) ranges[index] = await rangeOf(partition, offset, this.#signal);
+    });
+    return ranges;
+  }
+
+  /**
+   * The range of each partition that is left for this page and those after it, and the bounds of all pages.
+   * @param {Partition[]} partitions
+   */
+  async #ranges(partitions) {
+    const { before, after } = this.#parameters;
     const positions = (before ?? after)?.split(".");
     if (positions?.some((position) => !/^\d+$/.test(position)))
       throw new ApiError(400, { detail: "the link is broken" });
-    // Further pages need only the end of a range, and its start may have been removed by then.
-    if (offset && offset !== "start" && (!positions || offset.includes(":"))) {
-      const spec = offsetOf(offset, partitions.length);
-      const resolve = async (/** @type {[number, Partition]} */ [index, partition]) => {
-        // The summary reports a log that can't be read.
-        if (partition.segments) ranges[index] = await rangeOf(partition, spec, this.#signal);
-      };
-      await drain([...partitions.entries()], resolve);
-    }
-    if (!positions) return ranges;
-    return ranges.map(({ end }, index) => {
-      const lowest = partitions[index].lowest_offset;
+    const wanted = await this.#wanted(partitions, Boolean(positions));
+    // "Older" leads to the records before an offset, but not out of a span of time.
+    const bounds = this.#start.span
+      ? wanted
+      : wanted.map(({ end }, index) => ({ from: partitions[index].lowest_offset, end }));
+    if (!positions) return { ranges: wanted, bounds };
+    const ranges = bounds.map(({ from, end }, index) => {
       const position = BigInt(positions[index] ?? 0);
-      return before ? { from: lowest, end: min(position, end) } : { from: max(position, lowest), end };
+      return before ? { from, end: min(position, end) } : { from: max(position, from), end };
     });
+    return { ranges, bounds };
   }
 
   async #browse() {
     const { offset, before, after } = this.#parameters;
     const partitions = this.#chosen(this.#source.partitions);
-    const ranges = await this.#ranges(partitions, this.#parameters);
+    await this.#findStart(partitions.length);
+    const { span } = this.#start;
+    const { ranges, bounds } = await this.#ranges(partitions);
     const isBackward = Boolean(before || (!after && !offset));
     const batch = firstBatch(PAGE_RECORDS, partitions.length);
-    const options = { filter: this.#filter, isBackward, firstBatch: batch, signal: this.#signal };
+    const options = { filter: this.#filter, span, isBackward, firstBatch: batch, signal: this.#signal };
     const scans = partitions.map((partition, index) => new Scan(partition, ranges[index], options));
     const showAll = (/** @type {Entry[]} */ entries) => {
       const items = entries.map((entry) => entry.item);
@@ -169,9 +232,10 @@ export class RecordsView {
     const total = counted(max(isWhole ? 0n : nOffsetsOf(partitions), BigInt(nShown)), "record");
     const shown =
       unitOf(partitions[0]) === "record" ? `${count(nShown)} of ${total}` : `${counted(nShown, "record")} shown`;
-    show(this.#status, `${this.#filter ? found : shown}, ${offset ? "oldest" : "newest"} first`);
+    show(this.#status, `${this.#filter || span ? found : shown}, ${offset ? "oldest" : "newest"} first`);
     this.#download.hidden = !nShown;
-    this.#showPaging(scans, ranges, hasMore);
+    this.#showPaging(scans, ranges, bounds, hasMore);
+    await this.#openLinked();
   }
 
   /**
@@ -194,8 +258,12 @@ export class RecordsView {
     this.#download.disabled = true;
     try {
       const partitions = this.#chosen(await this.#source.refresh());
-      const ranges = await this.#ranges(partitions, { offset: this.#parameters.offset });
-      await new Download(this.#filter, this.#signal, report).run(this.#source.name, partitions, ranges);
+      const ranges = await this.#wanted(partitions, false);
+      await new Download(this.#filter, this.#start.span, this.#signal, report).run(
+        this.#source.name,
+        partitions,
+        ranges,
+      );
     } catch (error) {
       report(errorView(error, "Nothing was downloaded"));
     }
@@ -232,15 +300,16 @@ export class RecordsView {
   /**
    * @param {Scan[]} scans
    * @param {Range[]} ranges as they were before the page was read
+   * @param {Range[]} bounds of all pages
    * @param {boolean} hasMore in the direction in which it was read
    */
-  #showPaging(scans, ranges, hasMore) {
+  #showPaging(scans, ranges, bounds, hasMore) {
     const { isBackward } = scans[0];
     const positions = scans.map((scan) => scan.position);
     const starts = isBackward ? positions : ranges.map((range) => range.from);
     const ends = isBackward ? ranges.map((range) => range.end) : positions;
-    const hasOlder = isBackward ? hasMore : scans.some((scan, index) => starts[index] > scan.partition.lowest_offset);
-    const hasNewer = isBackward ? scans.some((scan, index) => ends[index] < scan.partition.next_offset) : hasMore;
+    const hasOlder = isBackward ? hasMore : bounds.some(({ from }, index) => starts[index] > from);
+    const hasNewer = isBackward ? bounds.some(({ end }, index) => ends[index] < end) : hasMore;
     show(this.#heldBack, !hasNewer && heldBackView(scans.map((scan) => scan.partition)));
     const links = [
       hasNewer && this.#link("Newest", { offset: "" }),
@@ -249,6 +318,14 @@ export class RecordsView {
       hasOlder && this.#link("Oldest", { offset: "start" }),
     ];
     show(this.#paging, ...(this.#parameters.offset ? links.reverse() : links));
+  }
+
+  /** New records would push an opened one out of sight, and then out of the list. */
+  async #waitWhileOpen() {
+    while (!this.#signal.aborted && this.#list.querySelector(".details")) {
+      show(this.#status, "Paused until you close the opened records");
+      await sleep(LIVE_PAUSE_MS);
+    }
   }
 
   /** Continues through restarts. */
@@ -260,8 +337,10 @@ export class RecordsView {
         const partitions = this.#chosen(await this.#source.refresh());
         const refreshMs = performance.now() - began;
         const { entries, failures, nSkipped, positions } = await tail.next(partitions);
+        await this.#waitWhileOpen();
         if (nSkipped) {
-          const link = element("a", { href: this.#href({ before: positions.join(".") }) }, counted(nSkipped, "offset"));
+          const href = this.#href({ offset: "", before: positions.join(".") });
+          const link = element("a", { href }, counted(nSkipped, "offset"));
           this.#list.prepend(element("li", { class: "empty" }, link, " skipped, to keep up"));
         }
         this.#list.prepend(...entries.map((entry) => entry.item));
@@ -274,6 +353,7 @@ export class RecordsView {
         // A busy log nearly always has an open transaction, which matters only while no records come.
         show(this.#heldBack, !entries.length && heldBackView(partitions));
         show(this.#status, "Live, newest first");
+        await this.#openLinked();
         await pause(refreshMs, LIVE_PAUSE_MS);
       } catch (error) {
         if (!isTransient(error)) throw error;

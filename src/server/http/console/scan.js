@@ -12,7 +12,10 @@ import { gapItem, recordItem } from "./record.js";
  * A record or a gap. Only the element that shows it is kept, so a large value takes no more memory than its preview.
  * @typedef {Range & {scan: Scan, time: string, tag?: string, item: HTMLElement}} Entry
  */
-/** @typedef {{filter: Query | undefined, isBackward: boolean, firstBatch: number, signal: AbortSignal}} Options */
+/**
+ * @typedef {{filter: Query | undefined, span?: import("./input.js").Span, isBackward: boolean, firstBatch: number,
+ *   signal: AbortSignal}} Options
+ */
 
 const MAX_BATCH = 50;
 const FIRST_SEARCH_WINDOW = 512;
@@ -209,9 +212,9 @@ export class Scan {
    * @param {number} limit
    */
   async #read({ from, end }, limit) {
-    const { filter, signal } = this.#options;
+    const { filter, span, signal } = this.#options;
     // The server finds the match, since a browser's regular expressions have another syntax, and can take hours.
-    const search = { ...filter, ...DECODE, locate_match: Boolean(filter?.grep && !filter.invert_match) };
+    const search = { ...filter, ...span, ...DECODE, locate_match: Boolean(filter?.grep && !filter.invert_match) };
     /** @type {Entry[]} */
     const entries = [];
     let next = from;

@@ -40,6 +40,7 @@ export class SchemaWarning {
   /** Waits for the check, and throws unless the user has accepted its warning. */
   async requireConsent() {
     if (!(await this.#evidence) || this.element.querySelector(":checked")) return;
+    this.element.scrollIntoView({ block: "nearest" });
     throw new ApiError(0, { detail: "nothing was stored", hint: `select "${CONSENT}", and confirm once more` });
   }
 }
@@ -48,11 +49,14 @@ export class SchemaWarning {
  * Whether a key or a value names a schema, even an unknown one. Eight bytes that aren't decoded may be a number.
  * @param {LogRecord} record
  */
-export function hasSchema({ key, decoded = {}, ...value }) {
+export function namesSchema({ key, decoded = {}, ...value }) {
   const inValue = decoded.value_schema || (decoded.value_error && longOf(value) === undefined);
   const inKey = decoded.key_schema || (decoded.key_error && longOf(keyBytes(key ?? "")) === undefined);
   return Boolean(inValue || inKey);
 }
+
+/** @param {LogRecord} record */
+const isDecoded = ({ decoded }) => Boolean(decoded?.value_schema || decoded?.key_schema);
 
 /**
  * A sentence about why the topic may have a schema; `undefined` if nothing that the user may read suggests one.
@@ -64,8 +68,11 @@ async function evidenceOf(topic) {
     throw error;
   };
   try {
-    if (await hasRecordsWithSchema(topic).catch(noneIfHidden)) return `Records of ${topic} have a schema.`;
-    if (await hasSubject(topic).catch(noneIfHidden)) return `A schema was registered for ${topic}.`;
+    const hasSchemas = (await readableLogs(SCHEMAS_TOPIC)).some((log) => log.lowest_offset < log.next_offset);
+    // Any binary data may begin like the id of a schema, so an unknown id counts only on a server with schemas.
+    const isEvidence = hasSchemas ? namesSchema : isDecoded;
+    if (await hasNewRecord(topic, isEvidence).catch(noneIfHidden)) return `Records of ${topic} have a schema.`;
+    if (hasSchemas && (await hasSubject(topic).catch(noneIfHidden))) return `A schema was registered for ${topic}.`;
     return undefined;
   } catch {
     return `Whether ${topic} has a schema couldn't be checked.`;
@@ -82,8 +89,12 @@ export async function readableLogs(name) {
   return logs.filter((log) => log.name === name && log.permissions.includes("consume"));
 }
 
-/** @param {string} topic */
-async function hasRecordsWithSchema(topic) {
+/**
+ * Whether one of the newest records meets a condition.
+ * @param {string} topic
+ * @param {(record: LogRecord) => boolean} condition
+ */
+async function hasNewRecord(topic, condition) {
   /** @type {ListedLog[]} */
   const logs = topic === DEFAULT_LOG ? await readableLogs(topic) : (await request(`v1/${topicPath(topic)}`)).logs;
   const filled = logs.filter((log) => log.permissions.includes("consume") && log.lowest_offset < log.next_offset);
@@ -92,12 +103,11 @@ async function hasRecordsWithSchema(topic) {
   const pages = await Promise.all(
     filled.slice(0, MAX_PARTITIONS).map((log) => request(`v1/${logPath(log.name)}/records`, { query })),
   );
-  return pages.some((page) => page.records.some(hasSchema));
+  return pages.some((page) => page.records.some(condition));
 }
 
 /** @param {string} topic */
 async function hasSubject(topic) {
-  if (!(await readableLogs(SCHEMAS_TOPIC)).length) return false;
   const grep = `"subject":\\s*"(:[^:"]*:)?${topic.replaceAll(".", "\\.")}-(key|value)"`;
   const path = `v1/${logPath(SCHEMAS_TOPIC)}/records`;
   /** @type {import("./api.js").Page} */

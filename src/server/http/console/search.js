@@ -1,7 +1,6 @@
 // The form above a list of records. It changes only the address, which has the whole state of the view.
 
 import { button, checkbox, choice, element, field, valuesOf } from "./dom.js";
-import { withZone } from "./input.js";
 import { go } from "./links.js";
 
 /**
@@ -13,7 +12,7 @@ export function searchForm({ partitions, link }, parameters) {
   const apply = (/** @type {import("./api.js").Query} */ more) => {
     const { value, regex, offset, ...others } = valuesOf(form);
     const pattern = value ? { [regex ? "grep" : "text"]: value } : { regex };
-    go(link({ ...pattern, ...others, offset: withZone(offset), ...more }));
+    go(link({ ...pattern, ...others, offset: offset.trim(), ...more }));
   };
   const tail = button("Live tail", () => apply({ offset: "", live: !live }));
   Object.assign(tail, { id: "live", ariaPressed: `${Boolean(live)}` });
@@ -53,7 +52,7 @@ export function searchForm({ partitions, link }, parameters) {
       id: "offset",
       name: "offset",
       value: offset,
-      placeholder: isOne ? "120, 1h, today" : "1h, today, start",
+      placeholder: isOne ? "120, 1h, 10:30" : "1h, 10:30, start",
     }),
     element("button", { id: "find" }, "Search"),
     tail,

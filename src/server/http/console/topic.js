@@ -1,6 +1,6 @@
 // The view of a topic: the records of all its partitions, the partitions, its groups and its settings.
 
-import { eachGroup, errorView, nRecordsOf, request, sentence, topicPath, unitOf } from "./api.js";
+import { eachGroupOf, errorView, nRecordsOf, request, sentence, topicPath, unitOf } from "./api.js";
 import { appendToTopic } from "./append.js";
 import { configureTopic, deleteTopic, emptyTopic } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, table } from "./dom.js";
@@ -20,12 +20,16 @@ import { RecordsView } from "./records.js";
  * @param {AbortSignal} signal
  */
 export async function topicView(name, parameters, signal) {
+  /**
+   * The topic as it was last read, with which a dialog opens.
+   * @type {Topic}
+   */
+  let topic;
   /** @returns {Promise<Topic>} */
-  const read = () => request(`v1/${topicPath(name)}`, { signal });
+  const read = async () => (topic = await request(`v1/${topicPath(name)}`, { signal }));
   const linkTo = (/** @type {import("./api.js").Query} */ query) => topicLink(name, query);
   const title = trail(link(overviewLink(), "Topics"), visible(name));
   const announced = takeAnnounced();
-  let topic;
   try {
     topic = await read();
   } catch (error) {
@@ -39,14 +43,14 @@ export async function topicView(name, parameters, signal) {
     Partitions: () => polled(card(partitionsTable(topic)), signal, async () => [partitionsTable(await read())]),
     Groups: mayConsume && (() => groupsView(name, signal)),
     Cursors: mayConsume && !topic.cursors_denied && logs.length === 1 && (() => cursorsView(logs[0], signal)),
-    Settings: () => settingsView(topic),
+    Settings: () => settingsView(topic, read, signal),
   };
   const append = permissions.includes("produce") && button("Append", () => appendToTopic(topic), "primary");
   return [
     row(title, append),
     polled(element("div", { class: "stack" }, ...summaryOf(topic)), signal, async () => summaryOf(await read())),
     ...announced,
-    ...tabs(views, parameters.tab, linkTo),
+    ...tabs(views, parameters, linkTo),
   ];
 }
 
@@ -88,25 +92,25 @@ function partitionsTable({ logs, settings, partitions: nPartitions }) {
  * @param {AbortSignal} signal
  */
 function groupsView(name, signal) {
-  /** Yields the groups of this topic, each with its lag there. */
-  async function* groups() {
-    for await (const group of eachGroup(signal)) {
-      const here = group.topics.find((topic) => topic.name === name);
-      if (here) yield { ...group, lag: here.lag, behind_retention: here.behind_retention, topics: [here] };
-    }
-  }
   return polled(card(empty("Loading…")), signal, async () => {
-    return (await mostLagging(groups(), PAGE_ROWS)) ?? [empty("No group that you may see reads this topic.")];
+    const lagging = await mostLagging(eachGroupOf(name, signal), PAGE_ROWS);
+    return lagging ?? [empty("No group that you may see reads this topic.")];
   });
 }
 
-/** @param {Topic} topic */
-function settingsView(topic) {
+/**
+ * @param {Topic} topic
+ * @param {() => Promise<Topic>} read
+ * @param {AbortSignal} signal
+ */
+function settingsView(topic, read, signal) {
   const actions = row(
-    button("Configure", () => configureTopic(topic)),
-    button("Empty topic", () => emptyTopic(topic), "danger"),
-    button("Delete topic", () => deleteTopic(topic), "danger"),
+    button("Configure", () => configureTopic(topic, read)),
+    button("Empty topic", () => emptyTopic(topic.name, read), "danger"),
+    button("Delete topic", () => deleteTopic(topic.name, read), "danger"),
   );
-  const settings = settingsTable(topic, topic.compression);
+  const settings = polled(element("div", {}, settingsTable(topic)), signal, async () => [
+    settingsTable((topic = await read())),
+  ]);
   return card(settings, topic.permissions.includes("admin") && actions);
 }
