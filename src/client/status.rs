@@ -45,6 +45,8 @@ pub struct LogStatus {
     pub(crate) first_lost: Option<Offset>,
     /// The offset at which a read up to the last time in the request ends.
     pub(crate) end_of_span: Option<Offset>,
+    /// The same for a search by own time. A server of 0.1.9 doesn't know it.
+    pub(crate) end_of_search: Option<Offset>,
 }
 
 impl LogStatus {
@@ -76,6 +78,7 @@ impl From<v1::GetLogResponse> for LogStatus {
             n_damaged: response.n_damaged,
             first_lost: response.first_lost_offset.map(Offset),
             end_of_span: response.ends_at.last().copied().map(Offset),
+            end_of_search: response.end_of_search.map(Offset),
         }
     }
 }

@@ -274,7 +274,7 @@ stable_codes! {
     /// The record's time is further in the future than `--max-timestamp-ahead` or the topic's own limit allows.
     TimestampAhead = row("timestamp_ahead", Failed).http(400).grpc(InvalidArgument)
         .hint("leave the timestamp out, correct the clock that it comes from, or raise the limit: the topic's \
-            message.timestamp.after.max.ms if it has one, or else the server's --max-timestamp-ahead"),
+            message.timestamp.after.max.ms if it has one, or else --max-timestamp-ahead"),
     /// The server has as many named logs as `--max-logs` allows.
     TooManyLogs = row("too_many_logs", Precondition).http(409).grpc(FailedPrecondition)
         .hint("delete a log, or start the server with a greater --max-logs"),

@@ -54,6 +54,7 @@ mod scrub;
 mod server_access;
 mod status;
 mod tailing_readers;
+mod time_index;
 mod withholding;
 
 use std::mem;

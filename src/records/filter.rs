@@ -229,6 +229,10 @@ impl Selector for RecordFilter {
         RecordFilter::matches(self, record)
     }
 
+    fn until_us(&self) -> Option<u64> {
+        self.span.until_us
+    }
+
     fn literal_part(&self) -> Option<Part> {
         match &self.grep {
             Some(Pattern { literals: Some(_), .. }) => Some(Part::Value),

@@ -373,7 +373,7 @@ impl RetainedLog for Files<'_> {
         };
         let plan = facts.plan(RemovalKind::Retention, offset)?;
         plan.warn_if_unread();
-        log.truncate_before(plan.before)
+        log.truncate_before(plan.before).inspect(|start| log.drop_times_before(*start))
     }
 }
 

@@ -63,7 +63,7 @@ pub(crate) use logs::scrub::recheck::{check_again, disown_foreign_stores};
 pub(crate) use logs::search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};
 pub(crate) use logs::service::Logs;
 pub(crate) use logs::stats::export as export_logs;
-pub(crate) use logs::times::{end_at_time, end_of_span, truncation_point};
+pub(crate) use logs::times::{end_at_time, end_of_search, end_of_span, truncation_point};
 pub(crate) use logs::transactions::IdLock;
 pub(crate) use logs::transactions::coordinator::TransactionCoordinator;
 pub(crate) use meter::observer;

@@ -175,13 +175,13 @@ impl Part {
     }
 }
 
-/// Writes the record's time, or its microseconds if `format` can't show it.
+/// Writes the record's own time, or its microseconds if `format` can't show it.
 fn write_time(
     record: &RecordRef<'_>,
     format: impl FnOnce(u64) -> Option<String>,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let Some(micros) = record.timestamp_us else { return out.write_all(b"-") };
+    let Some(micros) = record.own_time_us() else { return out.write_all(b"-") };
     match format(micros) {
         Some(time) => out.write_all(time.as_bytes()),
         None => write!(out, "{micros}"),

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
@@ -159,6 +160,7 @@ impl Packer<'_> {
         let size = || log.segments().iter().map(|it| it.store_bytes + it.index_bytes).sum::<u64>();
         let before = size();
         log.seal()?;
+        log.index_all_times(Duration::MAX);
         let started_us = now_us();
         let mut n_removed = 0;
         loop {

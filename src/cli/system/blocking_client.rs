@@ -117,7 +117,7 @@ pub(crate) fn resolve_on_server(
 ) -> Result<ReadRange, LogError> {
     let end_of_span = match span_end {
         SpanEnd::Position => status.end_of_span,
-        SpanEnd::Search => Some(status.next),
+        SpanEnd::Search => Some(status.end_of_search.unwrap_or(status.next)),
     };
     let bounds = ReadBounds {
         start: status.lowest,

@@ -214,7 +214,7 @@ impl Decider {
         (name, id): &LogRef,
         append: &Append,
     ) -> Result<Outcome, ServiceError> {
-        let (append, settings, mut extent) = loop {
+        let (append, settings, rules, mut extent) = loop {
             let entry = self.catalog.find(name, Some(*id)).map_err(LogError::from)?;
             let rules = TopicRules {
                 requires_keys: entry.settings.compact,
@@ -234,7 +234,7 @@ impl Decider {
             }
             let end = tail.extent.append_offset;
             match append.decide(&tail.producers, &entry.numbers, end, rules, now_us)? {
-                Decision::Store(append) => break (append, entry.settings, tail.extent),
+                Decision::Store(append) => break (append, entry.settings, rules, tail.extent),
                 Decision::Duplicate(first) => {
                     return Ok(Outcome::Appended { first, is_duplicate: true });
                 }
@@ -245,7 +245,7 @@ impl Decider {
         let own_limit = append.record_limit.or(settings.max_record_bytes);
         let limit = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = extent.append_offset;
-        let origin = append.origin();
+        let origin = append.origin(rules);
         match &append.records {
             Records::Separate(batch) => {
                 let records = batch.records.iter().map(NewRecord::borrowed);

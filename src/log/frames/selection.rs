@@ -24,6 +24,11 @@ pub(crate) trait Selector: Send + Sync {
 
     /// Where the first of those literals begins in any bytes.
     fn find_literal(&self, bytes: &[u8]) -> Option<usize>;
+
+    /// A time that the own time of every matching record is before.
+    fn until_us(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// Gets the selected records of a scan, in order.

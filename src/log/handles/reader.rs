@@ -33,6 +33,7 @@ use crate::log::single::opening::inventory::{Inventory, Purpose, find_lost_start
 use crate::log::single::opening::segment_state::CleanSegment;
 use crate::log::single::reading::ends::Ends;
 use crate::log::single::reading::frames::{FrameForm, Frames};
+use crate::log::single::reading::own_times::{checked, read_index};
 use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
@@ -350,9 +351,15 @@ impl LogReader {
         end_of_span(&self.view, self.offset_at_time(timestamp_us)?)
     }
 
-    /// An offset from which on no record has an own time before `until_us`.
+    /// An offset from which on no record has an own time before `until_us`. This loads the time index, which
+    /// later scans use, too.
     pub(crate) fn end_of_search(&self, until_us: u64) -> Result<Offset, LogError> {
-        Ok(self.end_at_time(until_us)?.max(self.stable_offset()))
+        let position = self.end_at_time(until_us)?;
+        let index = checked(read_index(&self.dir).unwrap_or_default(), &self.view);
+        let last = index.last_candidates(self.stable_offset(), until_us);
+        self.view.set_time_index(index);
+        let found = last.time_to_look_up(position).map(|time_us| self.end_at_time(time_us));
+        Ok(last.end_of_search(position, found.transpose()?))
     }
 
     /// Makes the records before `offset` durable, whatever the writer's policy is.

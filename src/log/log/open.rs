@@ -244,7 +244,7 @@ impl Log {
             BoundsKeeper::Writer => Log::load_bounds(&dir, &mut listing, &config)?,
             BoundsKeeper::Backup => None,
         };
-        let has_bounds = listing.has_bounds;
+        let Listing { has_bounds, has_time_index, .. } = listing;
         let plan = recover_segments(&dir, listing, bounds, &config)?;
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());
@@ -268,7 +268,11 @@ impl Log {
         };
         let mut writer =
             Writer::new(dir.clone(), config.clone(), Arc::clone(&view), active, resume, role)?;
-        if !passes_damage && let Some(damaged) = damaged(&dir, &recovery) {
+        let damage = if passes_damage { None } else { damaged(&dir, &recovery) };
+        if has_time_index && damage.is_none() {
+            writer.load_time_index();
+        }
+        if let Some(damaged) = damage {
             // Recovery has synced nothing. Sealed segments were synced when they were sealed.
             view.set_durable_offset(
                 view.segments().last().map_or(view.first_local(), |newest| newest.base),

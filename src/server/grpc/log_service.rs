@@ -280,6 +280,12 @@ async fn describe(
         offsets_at.push(found.0);
         ends_at.push(service::end_of_span(log, found, timestamp_us).await?.0);
     }
+    let end_of_search = match ends_at.last().zip(timestamps_us.last()) {
+        Some((&end, &until_us)) => {
+            Some(service::end_of_search(log, Offset(end), until_us).await?.0)
+        }
+        None => None,
+    };
 
     let details = log.details().await?;
     // Read last, so that none of the offsets above is past the end that it reports.
@@ -303,6 +309,7 @@ async fn describe(
         }),
         offsets_at,
         ends_at,
+        end_of_search,
         checksums: v1::Checksums::from(details.ends.checksums).into(),
         n_damaged: details.n_damaged,
         log_id: log.id.to_string(),

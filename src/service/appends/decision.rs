@@ -164,15 +164,16 @@ impl Append {
         Ok(Cow::Owned(Append { size: batch.size(), records: Records::Separate(batch), ..*self }))
     }
 
-    pub(crate) fn origin(&self) -> Origin {
+    pub(crate) fn origin(&self, rules: TopicRules) -> Origin {
         Origin {
             producer: self.producer.map(|(claim, _)| claim.stamp),
             transaction: self.producer.map_or(0, |(claim, _)| claim.transaction),
             keeps_times: self.has_times,
+            keeps_arrivals: !rules.times.is_append_time,
         }
     }
 
-    /// The most bytes that the log adds to the content of the records.
+    /// The most bytes that the log adds to the content of the records, unless it is ahead of the clock.
     pub(crate) const fn added_bytes(&self) -> u64 {
         match self.records {
             Records::Separate(_) if self.has_times => self.records.count() * MAX_CREATED_BYTES,

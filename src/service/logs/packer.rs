@@ -1,6 +1,7 @@
 //! The packer: one thread that compresses and compacts the sealed segments of all logs of a server, one log at a time.
 //! `schedule` decides what is due, and `run` runs one pass. `log/single/packing` explains the pass itself.
 //! `urgency` makes a pass due at once for a size limit, and `chunks` merges the small packs of restored logs.
+//! `time_indexer` uses the same thread to complete the logs' time indexes.
 //!
 //! Four things decide which records a log keeps and how much disk it takes: the packer, retention, the disk watermarks
 //! and holding cursors. They act concurrently, so each pair of them has rules. `tests/engine/packer_pairs.rs` tests
@@ -44,6 +45,7 @@ mod chunks;
 mod keep_from;
 mod run;
 mod schedule;
+mod time_indexer;
 mod urgency;
 
 use std::collections::BTreeMap;
@@ -58,6 +60,7 @@ use self::run::PassRun;
 pub(super) use self::run::lacks_space;
 pub(crate) use self::run::{bytes_to_free_for_pack, free_bytes_for_pack};
 use self::schedule::{Policy, Schedule, Shape, Situation, Step};
+use self::time_indexer::TimeIndexer;
 use self::urgency::Urgency;
 use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::WholeLog;
@@ -147,9 +150,11 @@ pub(crate) fn start_packer(
         Packer { table, config, hold_bytes, temporary, next_checkpoint, has_baselines: false };
     let mut states = BTreeMap::new();
     let mut merger = ChunkMerger::default();
+    let mut indexer = TimeIndexer::default();
     background.start("proglog-pack", TICK, move || {
         packer.tick(&mut states);
         merger.tick(&*packer.table);
+        indexer.tick(&*packer.table);
     })
 }
 

@@ -87,7 +87,10 @@ pub(crate) async fn search_decoded(
     }
 
     let mut found = Found::default();
-    found.chunk.next = from;
+    found.chunk.next = first_candidate(log, from, limits, &filter).await;
+    if found.chunk.next > from {
+        return Ok(found);
+    }
     let mut read_bytes = 0;
 
     loop {
@@ -115,6 +118,20 @@ pub(crate) async fn search_decoded(
             return Ok(found);
         }
     }
+}
+
+/// The first offset from `from` on that the log's time index doesn't exclude, also among evicted records.
+async fn first_candidate(
+    log: &LogHandle,
+    from: Offset,
+    limits: ScanLimits,
+    filter: &RecordFilter,
+) -> Offset {
+    let Some(until_us) = filter.span.until_us else { return from };
+    // The scan reports a log that can't be read.
+    let first = log.copy.query(move |log| Ok(log.first_candidate(from, until_us))).await;
+    let first = first.unwrap_or(from).min(log.info().next);
+    limits.end.map_or(first, |end| first.min(end)).max(from)
 }
 
 /// Takes a step in this server's own copy, and copies only the matches. Returns `None` if that begins with an error.

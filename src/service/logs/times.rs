@@ -49,6 +49,20 @@ pub(crate) async fn end_at_time(log: &LogHandle, time_us: u64) -> Result<Offset,
     end_of_span(log, log.offset_at_time(time_us).await?, time_us).await
 }
 
+/// An offset from which on no record has an own time before `until_us`. `position` is the result of [`end_at_time`].
+pub(crate) async fn end_of_search(
+    log: &LogHandle,
+    position: Offset,
+    until_us: u64,
+) -> Result<Offset, ServiceError> {
+    let last = log.copy.query(move |log| Ok(log.last_candidates(until_us))).await?;
+    let found = match last.time_to_look_up(position) {
+        Some(time_us) => Some(end_at_time(log, time_us).await?),
+        None => None,
+    };
+    Ok(last.end_of_search(position, found))
+}
+
 /// The offset before which a truncation at `time_us` removes records. It includes a lost start, and so accepts that
 /// loss, only if a record after the lost ones is older than the time.
 pub(crate) async fn truncation_point(

@@ -111,6 +111,18 @@ pub(crate) struct AppendArgs {
     #[arg(long, value_enum, value_name = "SOURCE", default_value = "input")]
     pub(super) timestamp: TimestampSource,
 
+    /// How far in the future the timestamp of a record may be, in a directory
+    ///
+    /// Times never go back in a log, so all later records are stored under that time, too.
+    #[arg(
+        long,
+        env = "PROGLOG_MAX_TIMESTAMP_AHEAD",
+        value_name = "DURATION",
+        default_value = "1h"
+    )]
+    #[arg(value_parser = parse_duration)]
+    pub(super) max_timestamp_ahead: Duration,
+
     /// Header of each record (with --format json: of those without any), also as NAME=VALUE; repeatable
     #[arg(short = 'H', long, env = "PROGLOG_HEADER", value_name = "NAME:VALUE")]
     #[arg(value_parser = parse_header)]

@@ -33,8 +33,8 @@ impl<'a> LogNotes<'a> {
         if is_ahead && !self.has_warned_of_time.swap(true, Ordering::Relaxed) {
             self.context.warn(&format!(
                 "the log's newest record has the time {}, which is in the future. Times never go back in a log, so \
-                 until then all later records get that time: a search by time misses them, and none is removed by \
-                 age. If this machine's clock is right, append further records to a new log or directory",
+                 until then all later records are stored under that time, and none is removed by age. \
+                 If this machine's clock is right, append further records to a new log or directory",
                 display_time(newest_us)
             ));
         }

@@ -196,6 +196,7 @@ mod tests {
             n_damaged: 0,
             first_lost: None,
             end_of_span: None,
+            end_of_search: None,
         };
         let rejected = |refusal, expected| {
             check_ready(&log(refusal), Some(expected)).err().map(|failure| failure.code.to_string())

@@ -133,8 +133,7 @@ impl Tally {
         };
         Some(format!(
             "{older}, since times never go back in a log. A record with room for it keeps its own time as \
-             created_ms, but retention and @TIME ignore that; to avoid this, sort the records by time and append \
-             them to a log of their own"
+             created_ms, by which a search finds it; retention and cursors go by the stored time"
         ))
     }
 

@@ -15,6 +15,9 @@ pub(super) fn note(args: &AppendArgs, context: &Context) {
     } else if matches!(args.partition, Some(PartitionChoice::Number(_))) {
         note("--partitioner", "if --partition names a partition");
     }
+    if args.server.server.is_some() {
+        note("--max-timestamp-ahead", "with --server, since the server's own flag counts");
+    }
     if !args.rotation.is_on() {
         note("--hold-bytes", "without --rotate");
     }

@@ -34,7 +34,7 @@ A format with a percent sign is a template:
   %v %b          the value; the same in base64
   %k %h          the key; the headers as name:value,...
   %o %s          the offset; the size
-  %t %l %T       the time in UTC; in local time; in microseconds
+  %t %l %T       the own time in UTC; the same in local time; the stored time in microseconds
   %p             the position in the segment's store; with --topic, the partition
   \\n \\t \\r \\0    a line end and other characters; \\\\ and %% stand for themselves
 The delimiter follows each record, unless the format is `raw`, or a template that ends in \\n, \\0 or \\c.

@@ -35,6 +35,7 @@ pub(in crate::log) enum FileKind {
     Increment = 14,
     Bounds = 15,
     Promoted = 16,
+    TimeIndex = 17,
 }
 
 impl FileKind {
@@ -56,6 +57,7 @@ impl FileKind {
             FileKind::Increment => "increment",
             FileKind::Bounds => "bounds",
             FileKind::Promoted => "promoted",
+            FileKind::TimeIndex => "time-index",
         }
     }
 }

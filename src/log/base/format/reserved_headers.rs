@@ -103,8 +103,8 @@ impl RecordRef<'_> {
 
     #[inline(never)]
     fn created_us(&self) -> Option<u64> {
-        let (_, text) = self.headers.iter().last().filter(|(name, _)| *name == CREATED_MS)?;
-        number::<u64>(str::from_utf8(text).ok()?)?.checked_mul(1000)
+        let (name, value) = self.headers.iter().last()?;
+        created_us(name, value)
     }
 
     /// Whether the record deletes its key: it has one, and a null value.
@@ -134,11 +134,18 @@ fn number<T: std::str::FromStr>(text: &str) -> Option<T> {
 }
 
 impl<'a> NewRecord<'a> {
+    /// The producer's timestamp in the record's headers, in microseconds.
+    #[inline(always)]
+    pub(in crate::log) fn created_us(&self) -> Option<u64> {
+        let last = self.headers.last()?;
+        created_us(&last.name, &last.value)
+    }
+
     /// The record as it is stored with this timestamp: without a creation time that says the same.
     #[inline(always)]
     pub(in crate::log) fn stored_at(&self, timestamp_us: u64) -> NewRecord<'a> {
         match self.headers.split_last() {
-            Some((last, headers)) if is_created_at(last, timestamp_us) => {
+            Some((_, headers)) if self.created_us() == Some(timestamp_us) => {
                 NewRecord { headers, ..*self }
             }
             _ => *self,
@@ -168,9 +175,13 @@ impl<'a> NewRecord<'a> {
     }
 }
 
-fn is_created_at(header: &Header, timestamp_us: u64) -> bool {
-    let created_us = || number::<u64>(str::from_utf8(&header.value).ok()?)?.checked_mul(1000);
-    header.name == CREATED_MS && created_us() == Some(timestamp_us)
+/// The producer's timestamp in microseconds, if this last header has one that isn't negative.
+#[inline]
+fn created_us(name: &str, value: &[u8]) -> Option<u64> {
+    if name != CREATED_MS {
+        return None;
+    }
+    number::<u64>(str::from_utf8(value).ok()?)?.checked_mul(1000)
 }
 
 #[cfg(test)]

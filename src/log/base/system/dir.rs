@@ -50,6 +50,11 @@ const OUTCOMES_FILE: &str = "outcomes";
 /// this name for an unfinished index, and so delete the file when they open the log for writing.
 pub(crate) const BOUNDS_FILE: &str = "18446744073709551615.index.new";
 
+/// The file with the log's time index, and the one that is about to replace it. Versions up to 0.1.9 take these names
+/// for unfinished indexes. So their `verify` accepts them, and their writers delete them before they change the log.
+const TIME_INDEX_FILE: &str = "18446744073709551614.index.new";
+const NEXT_TIME_INDEX_FILE: &str = "18446744073709551613.index.new";
+
 /// The suffix of the temporary file that [`LogDir::replace_file`] writes.
 const UNFINISHED: &str = ".new";
 
@@ -102,6 +107,8 @@ pub(in crate::log) struct Listing {
     pub(in crate::log) has_outcomes: bool,
     /// Whether there is a file with the log's bounds.
     pub(in crate::log) has_bounds: bool,
+    /// Whether there is a saved time index.
+    pub(in crate::log) has_time_index: bool,
 }
 
 impl LogDir {
@@ -187,6 +194,15 @@ impl LogDir {
 
     pub(in crate::log) fn bounds_path(&self) -> PathBuf {
         self.path.join(BOUNDS_FILE)
+    }
+
+    pub(in crate::log) fn time_index_path(&self) -> PathBuf {
+        self.path.join(TIME_INDEX_FILE)
+    }
+
+    /// Like [`LogDir::replace_unsynced`], for the time index.
+    pub(in crate::log) fn replace_time_index(&self, bytes: &[u8]) -> Result<(), LogError> {
+        self.replace_through(&self.path.join(NEXT_TIME_INDEX_FILE), &self.time_index_path(), bytes)
     }
 
     /// Removes the saved producer table durably, if there is one.
@@ -283,13 +299,19 @@ impl LogDir {
         path: &Path,
         bytes: &[u8],
     ) -> Result<(), LogError> {
-        let (new, file) = self.create_successor(path)?;
+        self.replace_through(&successor_of(path), path, bytes)
+    }
+
+    fn replace_through(&self, new: &Path, path: &Path, bytes: &[u8]) -> Result<(), LogError> {
+        // A crash may have left one.
+        self.remove_if_there(new)?;
+        let file = self.open_file(new, Access::CreateNew)?;
         if let Err(error) = write_full(&*file, bytes, 0) {
             // The disk may be full.
-            self.remove_if_there(&new)?;
-            return Err(LogError::io("write", &new, error));
+            self.remove_if_there(new)?;
+            return Err(LogError::io("write", new, error));
         }
-        self.fs.rename(&new, path).map_err(|error| LogError::io("rename to", path, error))
+        self.fs.rename(new, path).map_err(|error| LogError::io("rename to", path, error))
     }
 
     /// Creates the empty file that will replace `path`.
@@ -405,6 +427,9 @@ impl LogDir {
                 _ if !entry.is_dir && entry.name == PRODUCERS_FILE => listing.has_producers = true,
                 _ if !entry.is_dir && entry.name == OUTCOMES_FILE => listing.has_outcomes = true,
                 _ if !entry.is_dir && entry.name == BOUNDS_FILE => listing.has_bounds = true,
+                _ if !entry.is_dir && entry.name == TIME_INDEX_FILE => {
+                    listing.has_time_index = true
+                }
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
                     listing.unfinished.push(entry.name);
                 }

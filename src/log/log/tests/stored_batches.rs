@@ -109,7 +109,12 @@ impl Sample {
         compressed: Option<&StorableRecords>,
     ) -> Result<Appended, LogError> {
         let records = self.records.iter().map(borrowed);
-        let origin = Origin { producer: self.producer, transaction: 0, keeps_times: true };
+        let origin = Origin {
+            producer: self.producer,
+            transaction: 0,
+            keeps_times: true,
+            keeps_arrivals: false,
+        };
         let mut results = log.append_with(&mut WriteBuffer::default(), |group| {
             match compressed {
                 Some(compressed) => group.add_storable(compressed, origin),

@@ -267,7 +267,7 @@ impl Extent {
         now_us: u64,
         max_record_bytes: u64,
     ) {
-        let Origin { mut producer, transaction, keeps_times } = origin;
+        let Origin { mut producer, transaction, .. } = origin;
         let end = self.append_offset.plus(records.len() as u64);
         for record in records {
             self.last_timestamp_us =
@@ -283,11 +283,12 @@ impl Extent {
                 batch: BatchFields { has_more: self.append_offset.next() < end, raft_index: 0 },
                 producer: producer.take(),
                 transaction,
-                created_ms: if keeps_times {
-                    record.displaced_ms_within(self.last_timestamp_us, max_record_bytes)
-                } else {
-                    None
-                },
+                created_ms: origin.created_ms(
+                    &record,
+                    self.last_timestamp_us,
+                    now_us,
+                    max_record_bytes,
+                ),
                 ..Stamp::default()
             };
             frame::encode(frames, &record.stored_at(self.last_timestamp_us), &stamp);

@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 
+use super::time_index::TimeIndex;
 use super::visibility::Visibility;
 use crate::log::base::format::record::{Record, RecordRef, TYPE_LOST};
 use crate::log::base::format::stored_batch::StoredBatch;
@@ -123,6 +124,8 @@ struct Shared {
     /// Counts tail truncations. What a reader found before the last one may be gone.
     n_truncations: AtomicU64,
     visibility: Visibility,
+    /// A `LogReader` has entries only once it has looked for the end of a search.
+    time_index: ArcSwap<TimeIndex>,
     /// Whether the segments remember their first frames, to recognize a foreign store.
     knows_stores: AtomicBool,
 }
@@ -139,6 +142,7 @@ impl View {
             segments_start: AtomicU64::new(segments_start.0),
             n_truncations: AtomicU64::new(0),
             visibility: Visibility::new(),
+            time_index: ArcSwap::default(),
             knows_stores: AtomicBool::new(false),
         });
         View::of(dir, shared, append_offset)
@@ -169,6 +173,14 @@ impl View {
 
     pub(in crate::log) fn visibility(&self) -> &Visibility {
         &self.shared.visibility
+    }
+
+    pub(in crate::log) fn time_index(&self) -> Arc<TimeIndex> {
+        self.shared.time_index.load_full()
+    }
+
+    pub(in crate::log) fn set_time_index(&self, index: TimeIndex) {
+        self.shared.time_index.store(Arc::new(index));
     }
 
     pub(in crate::log) fn knows_stores(&self) -> bool {
@@ -276,6 +288,9 @@ impl View {
 
     /// Lowers the append offset, and invalidates what readers have buffered.
     pub(in crate::log) fn truncate(&self, end: Offset) {
+        let mut index = TimeIndex::clone(&self.time_index());
+        index.keep_valid(|entry| entry.end <= end);
+        self.set_time_index(index);
         self.set_append_offset(end);
         self.shared.n_truncations.fetch_add(1, Ordering::AcqRel);
     }

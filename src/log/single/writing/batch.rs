@@ -63,6 +63,35 @@ pub(crate) struct Origin {
     /// Whether readers have to get the records' own timestamps back. If the log raises such a timestamp, the frame keeps
     /// the original in a reserved header, if that fits into the record.
     pub(crate) keeps_times: bool,
+    /// Whether a record without a timestamp keeps its arrival in that header, if the log is ahead of the clock.
+    pub(crate) keeps_arrivals: bool,
+}
+
+impl Origin {
+    /// The time that a record has to keep in a header, if it arrives at `now_us` and is stored under `stored_us`.
+    #[inline(always)]
+    pub(in crate::log) fn created_ms(
+        &self,
+        record: &NewRecord<'_>,
+        stored_us: u64,
+        now_us: u64,
+        max_record_bytes: u64,
+    ) -> Option<u64> {
+        let own_us = match record.timestamp_us {
+            Some(own_us) if self.keeps_times => own_us,
+            None if self.keeps_arrivals && is_displaced(now_us, stored_us) => now_us,
+            _ => return None,
+        };
+        let timed = NewRecord { timestamp_us: Some(own_us), ..*record };
+        timed.displaced_ms_within(stored_us, max_record_bytes)
+    }
+}
+
+/// Whether a stored time is too late to stand for a record's arrival. Clocks differ a little, and up to a second isn't
+/// worth a header.
+#[inline(always)]
+pub(in crate::log) const fn is_displaced(arrival_us: u64, stored_us: u64) -> bool {
+    stored_us.saturating_sub(arrival_us) > 1_000_000
 }
 
 /// The size of a batch, which determines the space that it needs.
@@ -92,7 +121,7 @@ impl BatchSize {
 
     /// The size with the headers that the log may add to a batch of this origin.
     pub(crate) const fn for_origin(mut self, origin: Origin) -> BatchSize {
-        if origin.keeps_times {
+        if origin.keeps_times || origin.keeps_arrivals {
             self.content_bytes += self.n_records * MAX_CREATED_BYTES;
             self.max_content_bytes += MAX_CREATED_BYTES;
         }

@@ -85,8 +85,11 @@ impl<'w> WriteGroup<'w> {
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
         expected_offset: Option<Offset>,
         term: u64,
-        origin: Origin,
+        mut origin: Origin,
     ) -> Result<Appended, LogError> {
+        // Most batches need no room for headers with times.
+        origin.keeps_arrivals =
+            origin.keeps_arrivals && (origin.keeps_times || self.writer.displaces_arrivals());
         let size =
             self.writer.check_with_limit(records.clone(), expected_offset, self.record_limit)?;
         let size = size.for_origin(origin);

@@ -19,6 +19,7 @@ mod seal;
 mod space_needed;
 mod sync_progress;
 mod sync_task;
+mod time_index;
 mod truncation;
 mod write_buffer;
 mod write_path;
@@ -29,7 +30,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::batch::{BatchSize, Origin};
+use super::batch::{BatchSize, Origin, is_displaced};
 use super::received::{Received, ReceivedBatch};
 use crate::log::base::format::frame::{self, BatchFields, Stamp};
 use crate::log::base::format::record::NewRecord;
@@ -43,6 +44,7 @@ use crate::log::index::{ENTRY_BYTES, Index, MappedIndex};
 use crate::log::segment::open_files::OpenFiles;
 use crate::log::segment::{Segment, SegmentExtent};
 use crate::log::single::bounds::OpenBounds;
+use crate::log::single::reading::time_index::TimeEntry;
 use crate::log::single::reading::view::View;
 use crate::log::store::{Store, StoreFile};
 use early_sync::EarlySync;
@@ -86,6 +88,8 @@ pub(in crate::log) struct Writer {
     /// An upper bound on the timestamp of a damaged record that a tail truncation left as the last one. Other nodes may
     /// have that record intact, and would reject an older one after it.
     damaged_timestamp_us: u64,
+    /// The times of the newest records, which the time index lacks so far.
+    new_times: TimeEntry,
     /// The staged batches.
     buffer: WriteBuffer,
     /// Counts tail truncations of this log.
@@ -158,6 +162,7 @@ impl Writer {
             last_timestamp_us: resume.last_timestamp_us,
             published_timestamp_us: resume.last_timestamp_us,
             damaged_timestamp_us: 0,
+            new_times: TimeEntry::at(next),
             buffer: WriteBuffer::default(),
             n_truncations: 0,
             was_truncated: false,
@@ -231,7 +236,8 @@ impl Writer {
         let batch = BatchFields { has_more: false, raft_index: entry.index };
         let offset = self.next;
         let term = entry.term;
-        let Origin { producer, transaction, keeps_times } = origin;
+        let Origin { producer, transaction, .. } = origin;
+        let mut times = self.continued_times();
         let mut stamp =
             Stamp { offset, term, unsynced, batch, producer, transaction, ..Stamp::default() };
 
@@ -240,15 +246,16 @@ impl Writer {
             // Timestamps never go back, so that a record can be found by its time.
             timestamp_us = record.timestamp_us.unwrap_or(now).max(timestamp_us);
             stamp.timestamp_us = Some(timestamp_us);
-            if keeps_times {
-                stamp.created_ms = record.displaced_ms_within(timestamp_us, max_record_bytes);
-            }
+            stamp.created_ms = origin.created_ms(record, timestamp_us, now, max_record_bytes);
+            let stored = record.stored_at(timestamp_us);
+            let created_us = stamp.created_ms.map(|ms| ms * 1000).or_else(|| stored.created_us());
+            times.add(timestamp_us, created_us.unwrap_or(timestamp_us).min(timestamp_us));
             n_more -= 1;
             stamp.batch.has_more = keeps_batches_whole && n_more > 0;
 
             self.buffer.reserve(size.max_frame_bytes());
             self.buffer.add(self.active.base, self.store.end(), stamp.offset, |out| {
-                frame::encode_into(out, &record.stored_at(timestamp_us), &stamp)
+                frame::encode_into(out, &stored, &stamp)
             });
 
             stamp.offset = stamp.offset.next();
@@ -258,6 +265,8 @@ impl Writer {
         }
 
         self.next = stamp.offset;
+        times.end = self.next;
+        self.new_times = times;
         self.last_timestamp_us = timestamp_us;
         Ok(self.end_batch(first_offset, transaction))
     }
@@ -284,6 +293,8 @@ impl Writer {
         let offsets = batch.offset..batch.end();
         self.buffer.add_stored(self.active.base, self.store.end(), offsets, &frame);
         self.next = batch.end();
+        // The own times within the batch are unknown here.
+        self.new_times = TimeEntry::at(self.next);
         self.last_timestamp_us = batch.last_timestamp_us();
     }
 
@@ -296,6 +307,11 @@ impl Writer {
         let durability =
             if transaction == 0 { self.config.sync.durability() } else { Durability::Fsync };
         Appended { first_offset, last_offset, durability }
+    }
+
+    /// Whether a record that arrives now would lose its arrival, since the log is ahead of the clock.
+    pub(super) fn displaces_arrivals(&self) -> bool {
+        is_displaced(unix_micros(), self.last_timestamp_us.max(self.damaged_timestamp_us))
     }
 
     /// The number of records before the next one that aren't known to be durable.
@@ -351,7 +367,10 @@ impl Writer {
             self.buffer.add(self.active.base, self.store.end(), record.offset, |out| {
                 frame::encode_again(out, &record, &stamp)
             });
+            self.new_times = self.continued_times();
+            self.new_times.add(record.timestamp_us.unwrap_or(0), record.own_time_us().unwrap_or(0));
             self.next = self.next.next();
+            self.new_times.end = self.next;
             self.last_timestamp_us = record.timestamp_us.unwrap_or(self.last_timestamp_us);
         }
 

@@ -121,7 +121,8 @@ impl Partition {
         }
         let sent = ::zstd::bulk::compress(&plain, 3).unwrap();
         let records = StorableRecords::check(BatchCodec::Zstd, &sent, &plain, 1).unwrap();
-        let origin = Origin { producer: None, transaction: 0, keeps_times: true };
+        let origin =
+            Origin { producer: None, transaction: 0, keeps_times: true, keeps_arrivals: false };
         let mut results = self.log.append_with(&mut WriteBuffer::default(), |group| {
             group.add_storable(&records, origin);
         });

@@ -269,6 +269,7 @@ mod tests {
         let set = LocalLogSet::start(log, <_>::default(), None).expect("storage threads");
         let limits = ReadLimits {
             filter: None,
+            is_search: false,
             decoder: None,
             max_steps: usize::MAX,
             client: None,

@@ -30,8 +30,11 @@ use crate::service::{LogHandle, ServiceError};
 /// While `more` is true, it has the `end_offset` of the range, too.
 ///
 /// An offset between `next_offset` and `append_offset` is a valid start, and has no records until the transaction ends.
-/// `-N` also counts the offsets of aborted records, so it may return fewer than N records. Records from before a TIME
-/// are never returned, even if it is in the future.
+/// `-N` also counts the offsets of aborted records, so it may return fewer than N records.
+///
+/// `since`, `until` and a closed span in `offset` select records by their own time, which is `created_ms` for a late
+/// record. An open `@TIME` is a position by stored time. Records that are stored before a TIME are never returned, even
+/// if it is in the future.
 ///
 /// Browsers get NDJSON with the type `text/plain`. A request that waits has no records if the time runs out, if the
 /// server stops, or if the client half-closes the connection.
@@ -50,6 +53,8 @@ use crate::service::{LogHandle, ServiceError};
         ("offset" = Option<String>, Query, description = "start (the default), end, N, -N (the newest N), A:B (without B), A:, :B, @TIME, @TIME:TIME; a TIME is in RFC 3339, a day, today, yesterday, now, a Unix time, or how long ago, such as -1h; without a zone it is in UTC"),
         ("limit" = Option<u64>, Query, minimum = 1, description = "The most records, counted from `offset` if an event stream is resumed; a page of JSON has 1,000 by default and 10,000 at most"),
         ("max_bytes" = Option<u64>, Query, minimum = 1, description = "The most bytes of values, keys and headers, though a first record that is larger is still returned; a page of JSON has 1 MiB by default and 4 MiB at most"),
+        ("since" = Option<String>, Query, description = "Only records whose own time is this TIME or later; a filter, which every page has to repeat"),
+        ("until" = Option<String>, Query, description = "Only records whose own time is before this TIME"),
         ("key" = Option<String>, Query, description = "Only records with exactly this key; a binary key is percent-encoded, such as %00%2A"),
         ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
         ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression; at most 1,024 bytes"),
@@ -120,7 +125,7 @@ async fn respond(
         wait_for_a_record(&context.app, log, &mut limits, deadline, context.peer.as_ref()).await?;
         let listed = read(&context, log, &query, limits.clone(), media_type).await?;
         // Aborted records don't end the wait. NDJSON doesn't say where they end, so its client would ask again at once.
-        let goes_on = limits.filter.is_none() && Instant::now() < deadline;
+        let goes_on = !limits.is_search && Instant::now() < deadline;
         match listed.empty_to.filter(|next| goes_on && *next > limits.from) {
             Some(next) => limits.from = next,
             None => return Ok(listed.response),
@@ -140,7 +145,9 @@ async fn read(
     // Records that are appended from now on are left to the next request.
     let next = log.info().next.max(limits.from);
     limits.end = Some(limits.end.map_or(next, |end| end.min(next)));
-    limits.client = limits.filter.as_ref().and(context.peer.clone()).map(SearchClient::new);
+    if limits.is_search {
+        limits.client = context.peer.clone().map(SearchClient::new);
+    }
     if query.media_type == JSON {
         (limits.max_records, limits.max_bytes) = page::size(query.limit, query.max_bytes);
         return page::respond(app, log, limits).await;

@@ -20,10 +20,12 @@ use crate::records::time_span::TimeSpan;
 use crate::service::{Decoder, LogHandle, Offset, SEARCH_STEP_BYTES, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{now_us, parse_duration};
-use crate::text::time_point::TimePoint;
+use crate::text::time_point::{TimePoint, utc};
 
 const KNOWN: &[&str] = &[
     "offset",
+    "since",
+    "until",
     "limit",
     "max_bytes",
     "wait",
@@ -72,6 +74,7 @@ pub(super) struct ListQuery {
     /// The last record that the client has, and its tag.
     previous: Option<(Offset, Tag)>,
     pub(super) filter: Option<Arc<RecordFilter>>,
+    is_search: bool,
     decoder: Option<Decoder>,
 }
 
@@ -94,18 +97,20 @@ impl ListQuery {
             (None, None) => None,
         };
 
-        let filter = filter(&query)?.map(Arc::new);
+        let Selection { start, filter, is_search } =
+            Selection::of(&query, offset, resumed.is_some())?;
         let limit = query.get("limit", positive)?;
-        if resumed.is_some() && filter.is_some() && limit.is_some() {
+        if resumed.is_some() && is_search && limit.is_some() {
             let reason = "can't count the matches before Last-Event-ID: leave it out".to_owned();
             return Err(RequestError::BadParameter { name: "limit", reason });
         }
 
         Ok(ListQuery {
-            filter,
+            filter: filter.map(Arc::new),
+            is_search,
             decoder: decoder(context, &query)?,
             media_type,
-            offset,
+            offset: start,
             resume_at: resumed.map(|(at, _)| at),
             has_tags: query.get("tags", truth)?.unwrap_or(false),
             previous,
@@ -131,24 +136,32 @@ impl ListQuery {
     /// Resolves offsets and times against the log as it is now.
     pub(super) async fn resolve(&self, log: &LogHandle) -> Result<ReadLimits, ServiceError> {
         let limit = self.limit.unwrap_or(u64::MAX);
-        let (range, max_records) = match self.resume_at {
-            Some(at) => offset_lookup::resume(log, self.offset, limit, at).await?,
-            None => (offset_lookup::find(log, self.offset).await?, limit),
-        };
         let end_time_us = self.future_end();
+        let mut span = self.span();
+        if end_time_us.is_some() {
+            span.until_us = None;
+        }
+        let (range, max_records) = match self.resume_at {
+            Some(at) => offset_lookup::resume(log, self.offset, span, limit, at).await?,
+            None => {
+                let range = offset_lookup::find(log, self.offset).await?;
+                (offset_lookup::narrow(log, range, span).await?, limit)
+            }
+        };
         Ok(ReadLimits {
             from: range.from,
             start_time_us: self.start_time(),
-            end: if end_time_us.is_none() { range.to } else { None },
+            end: range.to,
             end_time_us,
             max_records,
             max_bytes: self.max_bytes.unwrap_or(u64::MAX),
             skips_corrupt: self.skips_corrupt,
             has_tags: self.has_tags,
             filter: self.filter.clone(),
+            is_search: self.is_search,
             decoder: self.decoder.clone(),
             client: None,
-            max_steps: if self.media_type == EVENTS {
+            max_steps: if self.media_type == EVENTS || !self.is_search {
                 usize::MAX
             } else {
                 MAX_SEARCH_BYTES / SEARCH_STEP_BYTES
@@ -157,35 +170,83 @@ impl ListQuery {
     }
 
     /// Whether this asks for a part of the log, which ends however long the log gets.
-    pub(super) const fn is_bounded(&self) -> bool {
-        let has_end = matches!(
-            self.offset,
-            OffsetSpec::Range { to: Some(_), .. } | OffsetSpec::Times { to: Some(_), .. }
-        );
+    pub(super) fn is_bounded(&self) -> bool {
+        let has_end = matches!(self.offset, OffsetSpec::Range { to: Some(_), .. })
+            || self.span().until_us.is_some();
         has_end || self.limit.is_some() || self.max_bytes.is_some()
     }
 
-    /// The start of a range of times. When a stream is resumed, `now`, `1h` and `today` mean a later time than when it
-    /// began, so they don't count: the client would miss records.
-    fn start_time(&self) -> Option<u64> {
-        let OffsetSpec::Times { from: Some(from), .. } = self.offset else { return None };
-        let now_us = now_us();
-        let time_us = from.to_micros(now_us);
-        let is_fixed = matches!(from, TimePoint::At(_)) || time_us > now_us;
-        (is_fixed || self.resume_at.is_none()).then_some(time_us)
+    fn span(&self) -> TimeSpan {
+        self.filter.as_ref().map_or_else(TimeSpan::default, |filter| filter.span)
     }
 
-    /// The end of a range of times, if it lies in the future. Only event streams wait for that time.
+    /// The stored time at which the range starts.
+    fn start_time(&self) -> Option<u64> {
+        let OffsetSpec::Times { from: Some(from), .. } = self.offset else { return None };
+        lasting_start(from, now_us(), self.resume_at.is_some())
+    }
+
+    /// The end of a span, if it lies in the future. Only event streams wait for that time.
     fn future_end(&self) -> Option<u64> {
-        let OffsetSpec::Times { to: Some(to), .. } = self.offset else { return None };
-        let now_us = now_us();
-        let is_event_stream = self.media_type == EVENTS;
-        Some(to.to_micros(now_us)).filter(|time_us| is_event_stream && *time_us > now_us)
+        let until_us = self.span().until_us?;
+        (self.media_type == EVENTS && until_us > now_us()).then_some(until_us)
     }
 }
 
-/// `None` without a condition.
-pub(super) fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError> {
+/// The records that a request selects, in a log or in a topic.
+pub(super) struct Selection {
+    /// The parameter `offset`. The end of a span of time is in the filter instead.
+    pub(super) start: OffsetSpec,
+    pub(super) filter: Option<RecordFilter>,
+    /// See [`ReadLimits::is_search`].
+    pub(super) is_search: bool,
+}
+
+impl Selection {
+    pub(super) fn of(
+        query: &Query,
+        offset: OffsetSpec,
+        is_resumed: bool,
+    ) -> Result<Selection, RequestError> {
+        let mut filter = filter(query)?;
+        let since = query.get("since", |text| TimePoint::parse(text, utc))?;
+        let until = query.get("until", |text| TimePoint::parse(text, utc))?;
+        if since.zip(until).is_some_and(|(since, until)| until.is_before(since)) {
+            let reason = "is before the parameter `since`".to_owned();
+            return Err(RequestError::BadParameter { name: "until", reason });
+        }
+        let is_search = filter.is_some() || since.is_some() || until.is_some();
+
+        // An open `@TIME` is a position. A closed span is a search by own time.
+        let (start, from, to) = match offset {
+            OffsetSpec::Times { from, to: to @ Some(_) } => {
+                (OffsetSpec::Times { from, to: None }, from, to)
+            }
+            _ => (offset, None, None),
+        };
+        let now_us = now_us();
+        let starts = [since, from].into_iter().flatten();
+        let span = TimeSpan {
+            since_us: starts.filter_map(|time| lasting_start(time, now_us, is_resumed)).max(),
+            until_us: [until, to].into_iter().flatten().map(|time| time.to_micros(now_us)).min(),
+        };
+        if span.is_limited() {
+            filter.get_or_insert_default().span = span;
+        }
+        Ok(Selection { start, filter, is_search })
+    }
+}
+
+/// The start of a range of times. When a stream is resumed, `now`, `1h` and `today` mean a later time than when it
+/// began, so they don't count: the client would miss records.
+fn lasting_start(from: TimePoint, now_us: u64, is_resumed: bool) -> Option<u64> {
+    let time_us = from.to_micros(now_us);
+    let is_fixed = matches!(from, TimePoint::At(_)) || time_us > now_us;
+    (is_fixed || !is_resumed).then_some(time_us)
+}
+
+/// The conditions on keys, headers and values; `None` without one.
+fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError> {
     let bad_header = |reason| RequestError::BadParameter { name: "header", reason };
     let mut filter = RecordFilter {
         key: query.bytes("key").next().map(Vec::from),

@@ -47,7 +47,7 @@ async fn next_lines(
         let from = reader.at();
         let text = reader.next_text(budget, lines).await?.unwrap_or_default();
         let is_last = reader.is_done() || reader.at() == from;
-        match reader.end_of_search(reader.at()).filter(|_| is_last) {
+        match reader.end_of_search(reader.at()).filter(|_| is_last && reader.is_search()) {
             _ if text.is_empty() && !is_last => {}
             None => return Ok((text, is_last)),
             Some(_) if !text.is_empty() => return Ok((text, false)),

@@ -1,7 +1,8 @@
 //! Finds the range of offsets that the parameter `offset` describes.
 
 use crate::log::GapList;
-use crate::service::{LogHandle, LogInfo, Offset, ServiceError, end_of_span};
+use crate::records::time_span::TimeSpan;
+use crate::service::{LogHandle, LogInfo, Offset, ServiceError, end_at_time, end_of_search};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, resolve};
 use crate::text::time::now_us;
@@ -14,10 +15,6 @@ pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange,
     for time in spec.times(now_us) {
         found.push(log.offset_at_time(time).await?);
     }
-    let end_of_span = match spec.end_time(now_us).zip(found.last()) {
-        Some((time, &offset)) => Some(end_of_span(log, offset, time).await?),
-        None => None,
-    };
 
     let LogInfo { lowest: start, next: stable_offset, .. } = log.latest_info().await?;
     let append_offset = log.append_offset();
@@ -30,10 +27,27 @@ pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange,
         stable_offset,
         append_offset,
         offsets_at: &found,
-        end_of_span,
+        end_of_span: None,
         gaps: &gaps,
     };
     Ok(resolve(spec, &bounds)?)
+}
+
+/// Narrows a range to the offsets that may have records of a span.
+pub(super) async fn narrow(
+    log: &LogHandle,
+    mut range: ReadRange,
+    span: TimeSpan,
+) -> Result<ReadRange, ServiceError> {
+    if let Some(since_us) = span.since_us {
+        let first = log.offset_at_time(since_us).await?;
+        range.from = range.from.max(range.to.map_or(first, |to| to.min(first)));
+    }
+    if let Some(until_us) = span.until_us {
+        let end = end_of_search(log, end_at_time(log, until_us).await?, until_us).await?;
+        range.to = Some(range.to.map_or(end, |to| to.min(end)));
+    }
+    Ok(range)
 }
 
 /// Resolves the rest of a range for a reader that already has all records before `at`, and the rest of its `limit`.
@@ -42,6 +56,7 @@ pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange,
 pub(super) async fn resume(
     log: &LogHandle,
     spec: OffsetSpec,
+    span: TimeSpan,
     limit: u64,
     at: Offset,
 ) -> Result<(ReadRange, u64), ServiceError> {
@@ -53,6 +68,7 @@ pub(super) async fn resume(
         }
         _ => find(log, spec).await?,
     };
+    let range = narrow(log, range, TimeSpan { since_us: None, ..span }).await?;
     let limit = limit.saturating_sub(at.0.saturating_sub(range.from.0));
     if limit > 0 && range.to.is_none_or(|to| at < to) {
         find(log, OffsetSpec::From(at.0)).await?;

@@ -11,7 +11,8 @@ use crate::records::filter::RecordFilter;
 use crate::server::connection::peer::Peer;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{
-    Chunk, Decoder, Found, LogHandle, Offset, ScanLimits, ServiceError, end_at_time, search_decoded,
+    Chunk, Decoder, Found, LogHandle, Offset, ScanLimits, ServiceError, end_at_time, end_of_search,
+    search_decoded,
 };
 use crate::text::time::now_us;
 
@@ -38,6 +39,9 @@ pub(super) struct ReadLimits {
     /// Whether records are written with their tags.
     pub(super) has_tags: bool,
     pub(super) filter: Option<Arc<RecordFilter>>,
+    /// Whether the client has named a filter, and so expects a response that may end early, and says where. A closed span
+    /// in `offset` needs a filter, too, but is read like any other range.
+    pub(super) is_search: bool,
     pub(super) decoder: Option<Decoder>,
     /// The most steps of a search with that filter.
     pub(super) max_steps: usize,
@@ -120,6 +124,10 @@ impl RangeReader {
         self.is_full || is_spent || end.is_some_and(|end| from >= end)
     }
 
+    pub(super) const fn is_search(&self) -> bool {
+        self.left.is_search
+    }
+
     /// Takes back the records of the last chunk from `next` on, for a response that ends there.
     pub(super) fn end_at(&mut self, next: Offset, last: &Found) {
         self.n_undecoded -= last.undecoded.len() - last.n_undecoded_before(next);
@@ -139,10 +147,7 @@ impl RangeReader {
 
     /// If a search has moved on since the last call: the last offset that it has scanned, and its tag if tags are wanted.
     pub(super) async fn progress(&mut self) -> Result<Option<(Offset, Option<Tag>)>, ServiceError> {
-        if self.left.filter.is_none()
-            || self.left.start_time_us.is_some()
-            || self.reported == self.at()
-        {
+        if !self.left.is_search || self.left.start_time_us.is_some() || self.reported == self.at() {
             return Ok(None);
         }
         let last = Offset(self.at().0 - 1);
@@ -158,7 +163,9 @@ impl RangeReader {
         if self.time_left() == Some(Duration::ZERO)
             && let Some(time_us) = self.left.end_time_us.take()
         {
-            self.left.end = Some(end_at_time(&self.log, time_us).await?);
+            let position = end_at_time(&self.log, time_us).await?;
+            let end = end_of_search(&self.log, position, time_us).await?;
+            self.left.end = Some(self.left.end.map_or(end, |earlier| earlier.min(end)));
         }
 
         if self.is_done() {
@@ -268,6 +275,7 @@ mod tests {
             skips_corrupt: false,
             has_tags: false,
             filter: Some(Arc::new(RecordFilter::default().key("none"))),
+            is_search: true,
             decoder: None,
             max_steps: usize::MAX,
             client: Some(SearchClient { peer: peer.clone(), since }),

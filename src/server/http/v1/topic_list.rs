@@ -14,7 +14,7 @@ use super::super::problem::Problem;
 use super::super::query::{Query, positive, truth};
 use super::chunk::{undecoded_field, write_missing};
 use super::decode::decoder;
-use super::list_query::{MAX_SEARCH_BYTES, filter};
+use super::list_query::{MAX_SEARCH_BYTES, Selection};
 use super::list_response::{lines_type, log_abort, response};
 use super::page;
 use super::topic_merge::{Page, TopicReader};
@@ -25,6 +25,8 @@ use crate::text::offset_spec::OffsetSpec;
 
 const KNOWN: &[&str] = &[
     "offset",
+    "since",
+    "until",
     "resume",
     "limit",
     "max_bytes",
@@ -63,6 +65,8 @@ const CHUNK_BYTES: usize = 1 << 20;
         ("limit" = Option<u64>, Query, minimum = 1, description = "The most records; a page of JSON has 1,000 by default and 10,000 at most"),
         ("max_bytes" = Option<u64>, Query, minimum = 1, description = "The most bytes of values, keys and headers, unless the first record is larger; a page of JSON has 1 MiB by default and 4 MiB at most"),
         ("skip_corrupt" = Option<bool>, Query, description = "Skip damaged records, and report which are missing"),
+        ("since" = Option<String>, Query, description = "Only records whose own time is this TIME or later; a filter, which every page has to repeat"),
+        ("until" = Option<String>, Query, description = "Only records whose own time is before this TIME"),
         ("key" = Option<String>, Query, description = "Only records with exactly this key, in any partition"),
         ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
         ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression"),
@@ -98,18 +102,21 @@ pub(super) async fn read_topic(context: Context, request: Request) -> Result<Res
     let unlimited = (limit.unwrap_or(u64::MAX), max_bytes.unwrap_or(u64::MAX));
     let (max_records, max_bytes) = if is_page { page::size(limit, max_bytes) } else { unlimited };
     let skips_corrupt = query.get("skip_corrupt", truth)?.unwrap_or(false);
-    let filter = filter(&query)?;
+    let Selection { start, filter, is_search } = Selection::of(&query, spec, false)?;
+    let span = filter.as_ref().map(|filter| filter.span).unwrap_or_default();
     let decoder = decoder(&context, &query)?;
     let filter_memory = context.app.filter_budget.reserve(filter.as_ref())?;
 
     let budget = context.app.response_budget.clone();
     // Finding the range may read records, so it waits for its turn like any other read.
-    let find = || topic_range::find(&context, spec, resume.as_ref());
+    let find = || topic_range::find(&context, start, span, resume.as_ref());
     let (partitions, _) = budget.read(None, find, |_| 0).await?;
     topic_range::check_starts(&partitions)
         .map_err(|(error, number)| Problem::in_partition(error, number))?;
+    let max_search_steps = MAX_SEARCH_BYTES / SEARCH_STEP_BYTES + partitions.len();
     let reader = TopicReader {
-        max_empty_steps: MAX_SEARCH_BYTES / SEARCH_STEP_BYTES + partitions.len(),
+        max_empty_steps: if is_search { max_search_steps } else { usize::MAX },
+        is_search,
         partitions,
         filter: filter.map(Into::into),
         decoder,
@@ -180,7 +187,7 @@ fn write_lines(page: Page, next: &TopicReader) -> Result<Vec<u8>, ServiceError> 
         write_missing_in(*partition, missing, &mut text)?;
         text.extend_from_slice(b"}\n");
     }
-    if next.filter.is_some() && next.is_done() {
+    if next.is_search && next.is_done() {
         text.push(b'{');
         write_end(next, &mut text);
     }

@@ -53,6 +53,8 @@ pub(super) struct Partition {
 pub(super) struct TopicReader {
     pub(super) partitions: Vec<Partition>,
     pub(super) filter: Option<Arc<RecordFilter>>,
+    /// Whether the client has named a filter, and so expects a response that may end early, and says where.
+    pub(super) is_search: bool,
     pub(super) decoder: Option<Decoder>,
     pub(super) skips_corrupt: bool,
     pub(super) max_records: u64,

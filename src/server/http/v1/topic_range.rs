@@ -4,10 +4,13 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::fmt::Write;
 
 use super::super::context::Context;
+use super::offset_lookup;
 use super::topic_merge::Partition;
 use crate::log::{CatalogError, GapList, LogError, LogId};
-use crate::service::{LogInfo, Offset, ScanLimits, ServiceError, end_at_time};
+use crate::records::time_span::TimeSpan;
+use crate::service::{LogInfo, Offset, ScanLimits, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
+use crate::text::read_range::ReadRange;
 use crate::text::time::now_us;
 
 /// Where a read continues, written as `ID.PARTITION-OFFSET.PARTITION-OFFSET`.
@@ -56,6 +59,7 @@ pub(super) fn parse_offset(text: &str) -> Result<OffsetSpec, String> {
 pub(super) async fn find(
     context: &Context,
     spec: OffsetSpec,
+    span: TimeSpan,
     resume: Option<&ResumePoint>,
 ) -> Result<Vec<Partition>, ServiceError> {
     let logs = &context.app.logs;
@@ -84,16 +88,11 @@ pub(super) async fn find(
             (None, OffsetSpec::End) if resume.is_none() => next,
             (None, _) => lowest,
         };
-        let end = match (spec.end_time(now_us), spec) {
-            (Some(time_us), _) => end_at_time(&log, time_us).await?.min(next).max(start),
-            (None, OffsetSpec::Times { to: Some(_), .. }) => start,
-            _ => next,
-        };
 
         partitions.push(Partition {
             number,
             log,
-            unread: start..end,
+            unread: start..next,
             next_time_us: None,
             n_taken: 0,
         });
@@ -101,6 +100,13 @@ pub(super) async fn find(
 
     if let (OffsetSpec::Newest(n_records), None) = (spec, resume) {
         keep_newest(&mut partitions, n_records).await?;
+    }
+    // A start that has been removed since the earlier page must not move on silently.
+    let span = if resume.is_some() { TimeSpan { since_us: None, ..span } } else { span };
+    for Partition { log, unread, .. } in &mut partitions {
+        let range = ReadRange { from: unread.start, to: Some(unread.end) };
+        let range = offset_lookup::narrow(log, range, span).await?;
+        *unread = range.from..range.to.unwrap_or(unread.end);
     }
     Ok(partitions)
 }

@@ -29,6 +29,9 @@ use crate::text::time::now_us;
 /// How many logs have their packs checked at a time.
 const N_CHECKED_LOGS: usize = 16;
 
+/// How long an eviction waits for the time index of its records.
+const INDEX_BUDGET: Duration = Duration::from_secs(2);
+
 /// For each log, the offsets to evict.
 pub(super) type Evictions = BTreeMap<LogRef, Range<Offset>>;
 
@@ -183,6 +186,7 @@ async fn evict_log(
         return Ok(LogEviction::Failed(failure.to_string()));
     }
 
+    index_times(context, log, before).await;
     let evicted = match check_lost_start(context, manifest, log).await {
         Ok(()) => context.logs.backend.evict(context.term, log, before).await,
         Err(error) => Err(error),
@@ -200,6 +204,23 @@ async fn evict_log(
             _ => Ok(LogEviction::Failed(error.to_string())),
         },
     }
+}
+
+/// Completes the time index for the records below an offset, so that a search needn't download them to exclude them.
+async fn index_times(context: Context<'_>, (name, id): &LogRef, before: Offset) {
+    let name = name.clone();
+    let id = *id;
+    let index = move |table: &dyn LogTable| -> Result<(), LogError> {
+        let catalog = table.catalog()?;
+        let log = table.log(catalog.find(&name, Some(id))?)?;
+        let offsets = log.offsets().start..before;
+        log.with_files(&mut |files| {
+            files.index_times(offsets.clone(), INDEX_BUDGET);
+            Ok(())
+        })
+    };
+    // The eviction reports a log that can't be opened.
+    let _ = context.logs.with_table(index).await;
 }
 
 /// Fails if the bucket has records that the log has lost before its start. An eviction stores that start, and the

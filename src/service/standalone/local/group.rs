@@ -83,7 +83,9 @@ impl GroupWriter {
             let Some((jobs, commit)) = unanswered.take() else { return Ok(()) };
             let mut write = || commit.in_scope(|| append(log, slot, &jobs, buffer));
             let syncs = log.config().sync == SyncPolicy::Always
-                || jobs.iter().any(|job| job.append.origin().transaction != 0);
+                || jobs.iter().any(|job| {
+                    job.append.producer.is_some_and(|(claim, _)| claim.transaction != 0)
+                });
             let results = if syncs { self.load.count(write) } else { write() };
             drop(commit);
             slot.producers.save_if_first(log);
@@ -179,9 +181,9 @@ fn decide_and_write(
             let added = match &append.records {
                 Records::Separate(batch) => {
                     let records = batch.records.iter().map(NewRecord::borrowed);
-                    group.add(records, batch.expected_offset, 0, append.origin())
+                    group.add(records, batch.expected_offset, 0, append.origin(rules))
                 }
-                Records::Storable(records) => group.add_storable(records, append.origin()),
+                Records::Storable(records) => group.add_storable(records, append.origin(rules)),
             };
 
             if let Some(added) = added {

@@ -76,7 +76,12 @@ fn run(format: InputFormat, limits: (u64, u64), expect: Option<u64>, events: Vec
     feed(&sender, events);
     let memory = Memory::default();
     let mut offsets = Vec::new();
-    let limits = BatchLimits { records: limits.0, bytes: limits.1, record_bytes: 9 };
+    let limits = BatchLimits {
+        records: limits.0,
+        bytes: limits.1,
+        record_bytes: 9,
+        max_ahead: Duration::MAX,
+    };
     let batcher = Batcher::new(&memory, limits)
         .expect_offset(expect.map(Offset))
         .print_offsets(Some(&mut offsets));
@@ -233,7 +238,7 @@ fn a_raw_input_is_one_record_even_if_empty() {
 fn a_batch_lingers_for_what_comes_late() {
     let (sender, receiver) = sync_channel(1);
     let memory = Memory::default();
-    let limits = BatchLimits { records: 2, bytes: 100, record_bytes: 9 };
+    let limits = BatchLimits { records: 2, bytes: 100, record_bytes: 9, max_ahead: Duration::MAX };
     let decoding = DecodeOptions::of(InputFormat::Line, None);
     let mut append_loop = AppendLoop::new(&receiver, Batcher::new(&memory, limits), decoding);
     append_loop.linger = Duration::from_secs(3600);

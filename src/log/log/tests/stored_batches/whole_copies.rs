@@ -130,7 +130,8 @@ fn a_batch_of_a_transaction_is_expanded_so_that_a_copy_can_stop_before_it() {
     log.follow_catalog(&Numbers::new(2, [(1, Offset(0))], [], 0));
     for transaction in [0, 1] {
         let records = Sample::random(random, transaction, 200, ZSTD).compressed.unwrap();
-        let origin = Origin { producer: None, transaction, keeps_times: true };
+        let origin =
+            Origin { producer: None, transaction, keeps_times: true, keeps_arrivals: false };
         let mut results = log.append_with(&mut WriteBuffer::default(), |group| {
             group.add_storable(&records, origin);
         });

@@ -36,7 +36,8 @@ impl Scan {
     /// uncompressed batch may come without a checksum, and with an estimate in `frame_bytes`.
     ///
     /// # Errors
-    /// Those of [`Scan::next_record`]. Every record is verified, also if it isn't selected.
+    /// Those of [`Scan::next_record`]. Every record is verified, also if it isn't selected, unless the time index
+    /// excludes it.
     pub(crate) fn visit<S: Selector + Clone + 'static>(
         &mut self,
         to: Offset,
@@ -46,7 +47,15 @@ impl Scan {
         let borrowed = selector.map(|it| it as &dyn Selector);
         let mut shared: Option<Arc<dyn Selector>> = None;
         let mut n_visited = 0;
+        let until_us = selector.and_then(|it| it.until_us());
+        let mut check_at = self.at;
         while self.at < to {
+            if let Some(until_us) = until_us
+                && self.at >= check_at
+            {
+                check_at = self.skip_newer(until_us, to);
+                continue;
+            }
             let Some(record) = self.next_record().transpose()? else {
                 return Ok(if self.at < to { VisitEnd::Paused } else { VisitEnd::Reached });
             };
@@ -88,6 +97,20 @@ impl Scan {
             }
         }
         Ok(VisitEnd::Reached)
+    }
+
+    /// Moves past the next offsets before `to` if the time index excludes them. Returns the offset at which to ask again,
+    /// which is after the scan's position.
+    fn skip_newer(&mut self, until_us: u64, to: Offset) -> Offset {
+        let Some(excluded) = self.view.time_index().first_excluded(self.at, until_us) else {
+            return Offset(u64::MAX);
+        };
+        let end = excluded.end.min(to).min(self.visible_end());
+        if excluded.start == self.at && end > self.at {
+            self.at = end;
+            self.current = None;
+        }
+        excluded.start.max(self.at.next())
     }
 
     /// Moves to another record of the part of the log that the cursor has in memory.

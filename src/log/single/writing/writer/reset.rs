@@ -4,6 +4,7 @@ use super::active_segment::start_segment;
 use super::space_needed::SpaceNeeded;
 use crate::log::base::system::dir::SegmentFiles;
 use crate::log::base::types::{LogError, Offset};
+use crate::log::single::reading::time_index::TimeEntry;
 use crate::log::single::writing::writer::Writer;
 
 impl Writer {
@@ -29,6 +30,7 @@ impl Writer {
         self.published_timestamp_us = 0;
         self.view.set_last_timestamp_us(0);
         self.next = offset;
+        self.new_times = TimeEntry::at(offset);
         self.append_to(segment)?;
         self.set_synced(offset);
         self.view.set_segments_start(offset);

@@ -10,6 +10,7 @@ use crate::log::base::types::{CommitPolicy, LogError, Stopwatch};
 use crate::log::index::ENTRY_BYTES;
 use crate::log::segment::Segment;
 use crate::log::segment::pack::Pack;
+use crate::log::single::reading::time_index::TimeEntry;
 use crate::log::single::writing::writer::Writer;
 
 impl Writer {
@@ -25,7 +26,9 @@ impl Writer {
         let started = start_segment(&self.dir, &self.config, self.next);
         let segment =
             started.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Segment))?;
-        self.append_to(segment)
+        self.append_to(segment)?;
+        self.save_new_times();
+        Ok(())
     }
 
     /// In a standalone log, rejects all further appends if the active store was deleted or replaced. A node has its own
@@ -62,6 +65,7 @@ impl Writer {
         let packed = self.view.segment_of(&self.dir, pack);
         self.view.set_segments(self.view.segments().with_pack(packed));
         self.next = end;
+        self.new_times = TimeEntry::at(end);
         self.append_to(segment)?;
         self.raise_timestamp(pack.head.last_timestamp_us);
         self.set_synced(end);
@@ -158,6 +162,7 @@ impl Writer {
                     self.seal().map_err(|failure| self.latch(failure))?;
                 }
                 self.save_end();
+                self.save_new_times();
                 return Ok(());
             }
         }
