@@ -300,7 +300,7 @@ impl SchemaRegistry {
             ),
             [log] if !backend.default_retention().with(&log.settings).keeps_all() => {
                 "loses records to retention: run `proglog topics set _schemas --compact --retain-age unlimited \
-                 --retain-bytes unlimited`"
+                 --retain-bytes unlimited --yes`"
                     .to_owned()
             }
             _ => return Ok(()),

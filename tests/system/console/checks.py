@@ -150,7 +150,7 @@ def check_changes_behind_a_prefix() -> None:
             press(page, "Append")
             expect(values(page)).to_have_text(["héllo"])
             assert run(f"proglog --log jobs~1 read --header a=b=c {TO}") == "héllo\n"
-            run(f"proglog logs set jobs~1 --retain-age 9d {TO}")
+            run(f"proglog logs set jobs~1 --retain-age 9d --yes {TO}")
             page.get_by_role("link", name="Settings").click()
             expect(page.get_by_role("table")).to_be_visible()
             expect(page.get_by_role("alert")).to_contain_text("differ")

@@ -47,7 +47,7 @@ def check_a_download_has_the_whole_search_and_can_be_imported() -> None:
 
 def check_a_download_says_that_it_is_incomplete() -> None:
     run("proglog -d data topics create orders --partitions 2")
-    run("seq -f 'order %.0f' 3 | proglog -d data --log orders append")
+    run("seq -f 'order %.0f' 3 | proglog -d data --log orders~0 append")
     (store,) = (store for store in Path("data/logs").rglob("*.store") if b"order 2" in store.read_bytes())
     store.write_bytes(store.read_bytes().replace(b"order 2", b"order X"))
     with server():

@@ -122,7 +122,7 @@ def check_a_cluster_frees_disks_that_are_full_of_old_values() -> None:
 
 def check_a_disk_that_another_program_fills_removes_no_key() -> None:
     with table_on_disk(20, 20, 50) as server:
-        run("-d", "a/data", "logs", "set", "table", "--retain-bytes=2MiB")
+        run("-d", "a/data", "logs", "set", "table", "--retain-bytes=2MiB", "--yes")
         run("-d", "a/data", "--log", "table", "append", "--format", "json", lines=updates(100, 1))
         start(server, "--compact-delay=1h")
         target = "--server", server.address("a", "grpc")

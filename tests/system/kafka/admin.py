@@ -106,7 +106,7 @@ def check_a_creation_leaves_no_logs_and_deletes_none() -> None:
         assert logs() == ["orders~1", "orders~2"]
         run(f"proglog logs create orders --server {GRPC}")
         assert "with 3 partitions" in run(f"kcat -b {KAFKA} -L -t orders")
-        run(f"proglog logs delete orders --yes --server {GRPC}")
+        run(f"proglog logs delete orders~0 --yes --server {GRPC}")
         result(admin.delete_topics(["orders"]))
         assert logs() == []
 

@@ -119,7 +119,7 @@ def copy_exactly_once(brokers: str, kill_server: Callable[[], None]) -> None:
 
 def expect_outputs(source: str) -> None:
     """`proglog read` goes on to the end, so it would also find a record after the expected ones."""
-    for log in (f"{topic}{suffix}" for topic in OUTPUTS for suffix in ("", "~1")):
+    for log in (f"{topic}{suffix}" for topic in OUTPUTS for suffix in ("~0", "~1")):
         values = run(f"timeout {WAIT} proglog read --log {log} {source}").splitlines()
         assert values == EXPECTED, (log, values)
 

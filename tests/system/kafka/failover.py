@@ -85,7 +85,7 @@ def check_failover() -> None:
             produced.set()
             consumed.set()
         assert [each.result() for each in consumers] and seen == expected, "NOT CONSUMED ONCE"
-        for log, numbers in zip(["orders", "orders~1"], expected, strict=True):
+        for log, numbers in zip(["orders~0", "orders~1"], expected, strict=True):
             stored = run(f"proglog --log {log} read --server {nodes.all('grpc')}")
             assert list(map(int, stored.split())) == numbers, "NOT STORED ONCE"
     print(f"{N_KILLS} leaders killed, {sum(map(len, expected))} records: 0 lost, 0 wrong")

@@ -69,7 +69,7 @@ def check_connect_gets_past_the_gaps_in_its_topics() -> None:
     lose_site()
     with server():
         for topic in "connect-configs", "connect-offsets", "connect-states":
-            described = json.loads(run(f"proglog --log {topic} info --output json --server {GRPC}"))
+            described = json.loads(run(f"proglog --log {topic}~0 info --output json --server {GRPC}"))
             assert described["next_offset"] >= GAP, described
         both = ["first", "second"]
         assert java("connect", "second") == {"configs": both, "offsets": both, "states": both}

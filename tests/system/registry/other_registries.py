@@ -128,7 +128,7 @@ def purge_delete_markers() -> None:
         records = parsed(run("proglog -d data read --topic _schemas --format json"))
         return all("text" in record for record in records)
 
-    run("proglog -d data topics set _schemas --retain-deletes 1s")
+    run("proglog -d data topics set _schemas --retain-deletes 1s --yes")
     wait_until("compaction has removed the delete markers", is_purged, pause_seconds=0.5)
 
 

@@ -63,7 +63,7 @@ class Drill:
             for partition, offset in enumerate([ck.OFFSET_END, N_READ + 1]):
                 result(admin.delete_records([ck.TopicPartition(self.topic, partition, offset)]))
         elif mistake == "expired":
-            self.ask(f"topics set {self.topic} --retain-age 1s")
+            self.ask(f"topics set {self.topic} --retain-age 1s --yes")
             wait_until("retention has emptied the topic", self.is_empty)
             self.ask(f"topics set {self.topic} --retain-age 9d")
         else:
@@ -147,7 +147,7 @@ class Drill:
         assert new == [f"new {n}" for n in range(n_new)], new
         assert len({(record["key"], record["partition"]) for record in records}) == N_OLD, "a key has moved"
         assert "--retain-age 9d" in self.ask(f"topics describe {self.topic}")
-        for log in self.topic, f"{self.topic}~1":
+        for log in f"{self.topic}~0", f"{self.topic}~1":
             cursor = json.loads(self.ask(f"cursors list --log {log} --output json"))
             assert cursor["group"] and cursor["offset"] <= N_READ, f"SKIPPED: {cursor}"
 

@@ -22,7 +22,7 @@ Examples:
   proglog topics list --server localhost:8400
   proglog topics list 'orders-*' --sort size
   proglog topics describe orders
-  proglog topics set orders --partitions 12 --retain-bytes 10GiB
+  proglog topics set orders --partitions 12 --retain-bytes 10GiB --yes
   proglog topics set orders --retain-age 12h --dry-run
   proglog topics delete orders --yes";
 

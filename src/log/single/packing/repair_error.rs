@@ -55,7 +55,7 @@ pub(crate) enum RepairError {
 
     #[error(
         "no peer that responds has compacted the log as far as this node, and none will, because compaction is off; \
-         `proglog topics set {topic} --compact` turns it on, which removes the older values of each key"
+         `proglog topics set {topic} --compact --yes` turns it on, which removes the older values of each key"
     )]
     CompactionOff { topic: LogName },
 
