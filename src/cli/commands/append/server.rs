@@ -59,7 +59,7 @@ pub(super) fn append(
             .map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.max_record_bytes),
         max_batch_bytes: MAX_BATCH_BYTES,
         raise_limit: if status.is_some() { RAISE_LIMIT } else { ASSUMED_LIMIT },
-        signal_flag: None,
+        pipe: None,
     };
     if let Some(topic) = &topic {
         let requires_keys = topic.producer.borrow().partition(0).1.settings.compact;
