@@ -368,4 +368,4 @@ impl Drop for Log {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

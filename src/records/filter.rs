@@ -302,6 +302,10 @@ pub(crate) fn parse_header(text: &[u8]) -> Result<Header, String> {
 }
 
 #[cfg(test)]
+#[cfg(all(feature = "program", not(feature = "shuttle")))]
+mod scans;
+
+#[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 

@@ -66,7 +66,7 @@ fn scans_and_reads() {
     let value = [7; RECORD_BYTES];
     append(&log, 300, &[NewRecord::new(&value); 100]);
 
-    // Before any scan, whose read-ahead thread may allocate at any time. The first read grows the buffer for a frame
+    // Before any scan, whose helper threads may allocate at any time. The first read grows the buffer for a frame
     // that is at least as long.
     log.read(Offset(29_999)).expect("a record");
     let read = || drop(log.read(Offset(12_345)).expect("a record"));
@@ -80,8 +80,8 @@ fn scans_and_reads() {
         }
     };
     take(8000);
-    // If this machine has the CPUs for it, the store is read ahead: by a thread that may start late, and allocates its
-    // few blocks when it first needs them. These records are in more than 300 blocks.
+    // If this machine has the CPUs for it, other threads read the store. They may start late, and allocate their
+    // few buffers when they first need them. These records are in more than 300 blocks.
     let n_allocated = n_allocations(|| take(20_000));
     assert!(n_allocated < 50, "scan: {n_allocated}");
 }

@@ -4,7 +4,7 @@
 //! - `api`: what each call promises, and what it rejects
 //! - `model`: random operations, compared with a plain vector
 //! - `many_segments`: more segments than open files, and segments that are removed while they are read
-//! - `read_ahead`: a scan that is long enough for the read-ahead threads
+//! - `read_ahead`: a scan that is long enough for helper threads
 //! - `tail_truncation`: the newest records are truncated while other calls are running
 //! - `batches`: a batch is in the log as a whole or not at all
 //! - `committed`: what users see while consensus decides, and syncs on demand

@@ -1,4 +1,4 @@
-//! A scan that is long enough for the read-ahead threads returns the same as single reads.
+//! A scan that is long enough for helper threads returns the same as single reads.
 
 use std::fs::OpenOptions;
 use std::ops::Range;

@@ -175,4 +175,4 @@ impl Log {
 
 #[cfg(test)]
 #[cfg(all(feature = "program", not(feature = "shuttle")))]
-mod tests;
+pub(super) mod tests;

@@ -1,7 +1,7 @@
 //! Tests of the log as a whole, on real files: append, reopen, kill, truncate, wait.
 
 #[cfg(all(feature = "program", not(feature = "shuttle")))]
-mod stored_batches;
+pub(in crate::log) mod stored_batches;
 
 use std::fs;
 use std::time::Instant;

@@ -3,7 +3,7 @@
 mod damage;
 mod golden;
 mod other_process;
-mod scene;
+pub(in crate::log::log) mod scene;
 
 use std::fs;
 use std::ops::Range;

@@ -8,12 +8,14 @@
 //! - `whole_copies`: which batches a copy gets whole, what they count, and which it rejects
 //! - `golden`: the bytes
 //! - `random_logs`: scans in runs, and copies of packs, on random logs
+//! - `mixed`: a random log with every stored form, for the tests of filters
 //! - `producer`: encodes and compresses records, without the product's code
 
 mod cache;
 mod crashes;
 mod damage;
 mod golden;
+pub(in crate::log) mod mixed;
 mod producer;
 mod random_logs;
 mod runs;

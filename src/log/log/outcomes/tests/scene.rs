@@ -12,12 +12,12 @@ use crate::log::single::transactions::{OUTCOMES_FILE, TransactionOutcome};
 use crate::log::single::writing::writer::{Appended, WriteBuffer};
 use crate::log::{Log, LogReader, LogSet, LogSettings, Scan};
 
-pub(super) const COMMIT: TransactionOutcome = TransactionOutcome::Commit;
-pub(super) const ABORT: TransactionOutcome = TransactionOutcome::Abort;
+pub(in crate::log::log) const COMMIT: TransactionOutcome = TransactionOutcome::Commit;
+pub(in crate::log::log) const ABORT: TransactionOutcome = TransactionOutcome::Abort;
 
 #[derive(Debug)]
-pub(super) struct Scene {
-    pub(super) log: Log,
+pub(in crate::log::log) struct Scene {
+    pub(in crate::log::log) log: Log,
     logs: LogSet,
     dir: TempDir,
 }
@@ -63,7 +63,7 @@ fn config() -> LogConfig {
 }
 
 impl Scene {
-    pub(super) fn new() -> Scene {
+    pub(in crate::log::log) fn new() -> Scene {
         let dir = tempfile::tempdir().unwrap();
         let logs = LogSet::open(dir.path(), config()).unwrap();
         logs.create(&name(), LogSettings::default()).unwrap();
@@ -80,7 +80,7 @@ impl Scene {
     }
 
     /// A reader like that of another process, which knows only the log's path.
-    pub(super) fn reader(&self) -> LogReader {
+    pub(in crate::log::log) fn reader(&self) -> LogReader {
         LogReader::open(self.log.path()).unwrap()
     }
 
@@ -102,7 +102,7 @@ impl Scene {
     }
 
     /// Opens a transaction for an id, and returns its number in the log.
-    pub(super) fn join(&self, id: &str) -> u64 {
+    pub(in crate::log::log) fn join(&self, id: &str) -> u64 {
         let change = |change| self.change(Change::Transaction(id.to_owned(), change));
         let producer = || self.logs.list().unwrap().transaction(id).map(|state| state.producer);
         if producer().is_none() {
@@ -122,7 +122,7 @@ impl Scene {
         entry.numbers.next()
     }
 
-    pub(super) fn end(&self, id: &str, outcome: TransactionOutcome) {
+    pub(in crate::log::log) fn end(&self, id: &str, outcome: TransactionOutcome) {
         let producer = self.logs.list().unwrap().transaction(id).unwrap().producer;
         self.change(Change::Transaction(
             id.to_owned(),

@@ -163,6 +163,25 @@ fn a_run_stops_at_damage_that_was_read_ahead() {
     assert!(in_runs == trace(log.scan(Offset(0)).unwrap(), |_, _| {}));
 }
 
+/// The checksum of a run holds for intact frames in any order.
+#[test]
+fn a_run_stops_at_a_frame_in_the_place_of_another() {
+    let (dir, log) = new_log(LogConfig::default());
+    log.append(&Append::new(&[NewRecord::new(b"value"); 9])).unwrap();
+    let [fifth, sixth] = [5, 6]
+        .map(|offset| log.scan(Offset(offset)).unwrap().next_record().unwrap().unwrap().position.0);
+    let store = OsFileSystem.open(&dir.path().join("0.store"), Access::ReadWrite).unwrap();
+    let mut frame = vec![0; (sixth - fifth) as usize];
+    store.read_at(&mut frame, sixth).unwrap();
+    store.write_at(&frame, fifth).unwrap();
+
+    let mut scan = log.scan(Offset(0)).unwrap();
+    scan.next_record().unwrap().unwrap();
+    scan.take_run(Offset(9), None, |_| true);
+    assert_eq!(scan.position(), Offset(5));
+    assert!(matches!(scan.next_record(), Some(Err(LogError::Corrupt(_)))));
+}
+
 #[test]
 fn a_run_has_no_records_from_before_a_tail_truncation() {
     let config = LogConfig { commit: crate::log::CommitPolicy::Explicit, ..LogConfig::default() };
