@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::running_server::RunningServer;
+use crate::log::LogChoice;
 
 /// The flags of `append` that only apply to a directory. Each takes a value.
 const OF_A_DIRECTORY: [&str; 5] =
@@ -14,8 +15,16 @@ const LIMITS: [&str; 3] = ["--retain-bytes", "--retain-age", "--hold-bytes"];
 const SWITCHES: [&str; 2] = ["--rotate", "--compress"];
 
 /// Suggests the same command line for the server.
-pub(crate) fn through_server(words: &[OsString], server: RunningServer) -> String {
-    let command = with_server(words, &server.grpc.to_string());
+pub(crate) fn through_server(words: &[OsString], log: &LogChoice, server: RunningServer) -> String {
+    let mut command = with_server(words, &server.grpc.to_string());
+    // Only a pipe takes the name of a topic for its first partition.
+    for at in 0..command.len() {
+        if command[at].to_string_lossy().starts_with("--log=") {
+            command[at] = format!("--log={log}").into();
+        } else if at > 0 && command[at - 1] == "--log" {
+            command[at] = log.to_string().into();
+        }
+    }
     let command = Vec::from_iter(command.iter().map(|word| quoted(word))).join(" ");
     let mut hint = format!("a server has the directory, so use `proglog {command}`");
     if server.is_protected {

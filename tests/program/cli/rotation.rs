@@ -323,6 +323,21 @@ fn what_can_not_be_kept_safely_is_refused() {
 }
 
 #[test]
+fn beside_a_server_the_hint_stores_the_line() {
+    let place = Place::new();
+    place.run("topics create app --partitions 2").success();
+    let serving = place.serve();
+    let said = place.run_with("append --log app --rotate --compress --hold-bytes 1GiB", b"line\n");
+    let command = said.stderr.split('`').find_map(|part| part.strip_prefix("proglog "));
+    let mut hinted = place.bare_command(command.expect("a command").split(' '));
+    let mut pipe = Pipe(hinted.spawn().expect("it starts"));
+    pipe.send("line\n");
+    pipe.end().success();
+    serving.stop(Signal::TERM);
+    assert_eq!(place.run("read --log app~0").success(), "line\n");
+}
+
+#[test]
 fn a_long_line_becomes_several_records_of_valid_text() {
     for n_characters in [331, 332, 333, 334, 700, 50_000, 200_000] {
         let place = Place::new();
