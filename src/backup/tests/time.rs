@@ -83,7 +83,7 @@ fn a_log_that_is_left_out_has_stalled_only_if_the_copy_has_it() {
     assert_eq!(narrow.excluded, names(&["b"]));
     let single = back_up(&source, &MemoryDisk::new(true), only_a);
     assert!(single.time_us.is_some() && single.stalled.is_empty());
-    assert_eq!(single.only, only_a.only);
+    assert_eq!(single.only, LogName::new("a").ok());
 
     let disk = MemoryDisk::new(true);
     let whole = back_up(&source, &disk, &Options::default());
@@ -121,8 +121,8 @@ fn the_file_keeps_its_format_and_any_damage_is_noticed() {
         time_us: Some(1_799_084_742_000_000),
         last_pass_us: Some(1_799_084_803_500_000),
         stalled: names(&["orders~1"]),
-        excluded: choices(&["orders~2"]),
-        only: LogChoice::parse("orders").ok(),
+        excluded: names(&["orders~2"]),
+        only: LogName::new("orders").ok(),
         deleted: names(&["clicks"]),
         has_stored_access: true,
         ..AsOf::default()
