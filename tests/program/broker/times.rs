@@ -175,6 +175,23 @@ fn a_topics_limit_for_timestamps_ahead_holds_in_every_interface() {
 }
 
 #[test]
+fn a_record_keeps_its_arrival_in_a_log_that_is_ahead_unless_its_topic_has_log_append_time() {
+    let broker = Broker::start();
+    let ahead = now() + 30 * MINUTE;
+    assert_eq!(produce(broker.address(), &batch_at(&[ahead])), (0, -1));
+    let kept_arrival = || {
+        let line = format!("POST /v1/logs/{TOPIC}/records");
+        let appended = broker.0.call(0, &line, "Content-Type: text/plain\r\n", "a");
+        assert_eq!(block_on(appended).map(|(status, _)| status), Some(201));
+        let read = format!("--log {TOPIC} read --offset=-1 --format json");
+        block_on(broker.0.run(0, &read)).expect("a record").contains("created_ms")
+    };
+    assert!(kept_arrival());
+    assert_eq!(alter(broker.address(), TOPIC, &[Set(TYPE, "LogAppendTime")]), 0);
+    assert!(!kept_arrival());
+}
+
+#[test]
 fn a_record_far_ahead_keeps_its_timestamp_but_is_searched_by_its_append() {
     let broker = Broker::start();
     let mut client = broker.connect();

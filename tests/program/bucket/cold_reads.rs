@@ -48,6 +48,15 @@ fn http_reads_evicted_records_in_each_form() {
 }
 
 #[test]
+fn the_time_index_outlasts_an_eviction_and_a_restart() {
+    let mut server = Server::stopped_with_evicted();
+    server.start_again();
+    let until = &just_before(5)[1..];
+    let page = server.document(&format!("/v1/logs/t/records?until={until}&limit=1"));
+    assert_eq!(page["end_offset"], 5, "{page}");
+}
+
+#[test]
 fn a_tag_is_compared_with_an_evicted_record() {
     let server = Server::with_evicted();
     let page = server.document("/v1/logs/t/records?offset=8:10&tags=true");

@@ -76,6 +76,7 @@ mod growth;
 mod http;
 mod imported_times;
 mod kafka;
+mod late_records;
 mod limits;
 pub(crate) mod logs;
 mod messages;

@@ -614,8 +614,10 @@ fn a_time_far_ahead_gets_one_warning_in_each_run() {
     let place = Place::new();
     place.run("topics create t --partitions 2").success();
     let n_warnings = |flags: &str, input: &str| {
-        let appended =
-            place.run_with(&format!("append --batch-records 1 {flags}"), input.as_bytes());
+        let appended = place.run_with(
+            &format!("append --batch-records 1 --max-timestamp-ahead 99999d {flags}"),
+            input.as_bytes(),
+        );
         assert_eq!(appended.exit, Some(0), "{}", appended.stderr);
         appended.stderr.matches("which is in the future").count()
     };

@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
 
-use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::logs::assert_fails;
 use crate::cli::support::{Place, RunOutput};
 
 const HOUR: i64 = 3600;
@@ -90,34 +90,6 @@ fn local_time_has_the_offset_of_its_own_day() {
         "2026-01-15T22:00:00.250000+01:00 2026-01-15T21:00:00.250000Z\n\
          2026-07-15T22:00:00.000000+02:00 2026-07-15T20:00:00.000000Z\n"
     );
-}
-
-#[test]
-fn a_search_by_time_tells_of_late_records_at_its_start_and_at_the_end() {
-    in_both_modes(|place, to| {
-        // The search starts at record 100 of 500, which are a second apart.
-        for (log, late, delay, has_note) in
-            [("start", 150, 120, true), ("end", 450, 120, true), ("skew", 150, 50, false)]
-        {
-            place.run(&format!("topics create {log}{to}")).success();
-            let time =
-                |number: i64| 1_700_000_000 + number - if number == late { delay } else { 0 };
-            let records = (0..500).map(|number| (number.to_string(), time(number)));
-            import(place, &format!(" --topic {log}{to}"), records);
-            for flag in ["--log", "--topic"] {
-                let search = place
-                    .run(&format!("read {flag} {log} --since 1700000100 --until 1700000110{to}"));
-                assert_eq!(
-                    search.stderr.contains("created_ms"),
-                    has_note,
-                    "{log}: {}",
-                    search.stderr
-                );
-                assert_eq!(search.success().lines().count(), 10);
-            }
-        }
-        assert_eq!(place.run(&format!("read --log end --offset 400{to}")).stderr, "");
-    });
 }
 
 #[test]

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use proglog::client::{Client, ClientConfig, ClientError, RetryConfig};
+use proglog::client::{
+    Client, ClientConfig, ClientError, RecordFilter, RecordsOptions, RetryConfig,
+};
 use proglog::log::LogConfig;
 use proglog::service::{Durability, Offset};
 use proglog::testing::private_methods::*;
@@ -180,4 +182,19 @@ async fn compression_changes_nothing() {
     let client = Client::connect(&server.address.to_string(), config).await.expect("a server");
     client.append(batch(&["one", "two"], None)).await.expect("appended");
     assert_eq!(client.read(Offset(1)).await.expect("there").value, "two");
+}
+
+#[tokio::test]
+async fn a_span_of_time_holds_although_the_server_ignores_it() {
+    let fake = Fake::default();
+    let client = client_of(&fake, patient()).await;
+    client.append(batch(&["early", "within", "late"], None)).await.expect("appended");
+    for (record, timestamp_us) in fake.records.lock().expect("no panic").iter_mut().zip(1..) {
+        record.timestamp_us = timestamp_us;
+    }
+    let filter = RecordFilter::default().since(2).until(3);
+    let mut records = client.records(Offset(0), RecordsOptions::default()).matching(filter);
+    let chunk = records.next_chunk().await.expect("a response").expect("a chunk");
+    assert_eq!(Vec::from_iter(chunk.records.iter().map(|it| it.offset)), [Offset(1)]);
+    assert_eq!(chunk.next, Offset(3));
 }

@@ -213,3 +213,37 @@ fn a_client_that_reads_nothing_costs_others_nothing() {
     assert_eq!(offsets_of_lines(&read).len(), 20_000, "it gets all once it reads");
     server.stop();
 }
+
+#[test]
+fn a_search_by_time_goes_by_own_times_on_every_page() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let server = Server::of_dir(dir.path());
+    let line = |day| format!("{{\"text\":\"\",\"timestamp\":\"2026-03-{day}T12:00:00Z\"}}\n");
+    server.append_lines([10, 28, 10, 17, 28, 10].map(line).concat());
+
+    // A closed span is read like any range, without a last line. An open time is a position.
+    let lines = |query| offsets_of_lines(&get(&server, query, NDJSON));
+    assert_eq!(lines("?offset=@2026-03-10:2026-03-11"), [0, 2, 5]);
+    assert_eq!(lines("?offset=:@2026-03-18"), [0, 2, 3, 5]);
+    assert_eq!(lines("?offset=@2026-03-28"), [1, 2, 3, 4, 5]);
+
+    for (span, expected) in [
+        ("since=2026-03-28", &[1, 4][..]),
+        ("until=2026-03-11", &[0, 2, 5]),
+        ("since=2026-03-11&until=2026-03-28", &[3]),
+    ] {
+        let mut found = Vec::new();
+        let mut range = "start".to_owned();
+        loop {
+            let page = get(&server, &format!("?limit=1&offset={range}&{span}"), JSON).json();
+            found.extend(offsets(page["records"].as_array().expect("records")));
+            if page["more"] == false {
+                break;
+            }
+            range = format!("{}:{}", page["next_offset"], page["end_offset"]);
+        }
+        assert_eq!(found, expected, "{span}");
+    }
+    assert_eq!(get(&server, "?since=2026-03-28&until=2026-03-10", JSON).status, 400);
+    server.stop();
+}
