@@ -30,7 +30,9 @@ pub fn offset_expression(bytes: &[u8]) {
     if let Ok(bytes) = values::parse_bytes(text) {
         assert_eq!(values::parse_bytes(&bytes.to_string()), Ok(bytes), "{text:?}");
     }
-    if let Ok(header) = values::parse_header(text) {
+    if let Ok(header) = values::parse_header(text.as_bytes())
+        && !text.contains('\\')
+    {
         let value = String::from_utf8_lossy(&header.value);
         let spellings = [':', '='].map(|separator| format!("{}{separator}{value}", header.name));
         assert!(spellings.iter().any(|spelling| spelling == text), "{text:?}");

@@ -416,6 +416,7 @@ mod tests {
                 // The flags for one search have none, and neither has the other name of `--log`.
                 if has_none
                     || ["since", "until", "tail", "last"].contains(&long)
+                    || long.ends_with("context")
                     || arg.get_id() == log_alias::ID
                     || is_for_decoding
                     || command.get_name() == "dev"

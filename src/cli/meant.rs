@@ -71,8 +71,15 @@ fn check_topic(cli: &Cli) -> Result<(), Failure> {
 
 /// Refuses the name of a topic with several partitions, if the command would take it for the first of them.
 fn check_partition(command: &mut Command, context: &Context) -> Result<(), Failure> {
-    let Some(log) = context.bare_log() else { return Ok(()) };
     let root = &context.root;
+    if let Command::Read(args) = &*command {
+        for choice in args.repeated_logs().iter().skip(1).filter(|choice| choice.is_bare()) {
+            let target = args.server.lasting_target(root, &choice.log, false, &Stop::default())?;
+            target.check_one_partition(&choice.log, Some(command.use_of_topic()))?;
+        }
+    }
+
+    let Some(log) = context.bare_log() else { return Ok(()) };
     let target = match command {
         // A pipe has to keep running when its topic grows.
         Command::Append(args) if args.rotates() => return Ok(()),

@@ -94,6 +94,16 @@ impl Records {
         self
     }
 
+    /// Lets the stream go on up to `end`, or tail the log without one. It still notices if the log is replaced.
+    pub(crate) fn set_end(&mut self, end: Option<Offset>) {
+        let options = RecordsOptions { end, follow: end.is_none(), ..self.options };
+        if options != self.options || self.is_done {
+            self.options = options;
+            self.stream = None;
+            self.is_done = false;
+        }
+    }
+
     /// Returns the offset after the last record that was returned or skipped.
     #[must_use]
     pub const fn position(&self) -> Offset {
@@ -272,8 +282,8 @@ fn request(
     filter: Option<&RecordFilter>,
 ) -> v1::ConsumeBatchRequest {
     let header = |Header { name, value }| v1::Header { name, value: value.into() };
-    let filter =
-        filter.cloned().map(|RecordFilter { key, headers, grep, inverted_grep, span, .. }| {
+    let filter = filter.cloned().map(
+        |RecordFilter { key, headers, grep, inverted_grep, span, needs_schema_id, .. }| {
             v1::Filter {
                 key: key.map(Into::into),
                 headers: headers.into_iter().map(header).collect(),
@@ -281,8 +291,10 @@ fn request(
                 inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
                 since_us: span.since_us,
                 until_us: span.until_us,
+                needs_schema_id,
             }
-        });
+        },
+    );
     v1::ConsumeBatchRequest {
         filter,
         offset: from.0,

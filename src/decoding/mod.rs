@@ -43,7 +43,7 @@ pub(crate) use guid::plain_guid;
 pub(crate) use index::{DEFAULT_TOPIC, SchemaIndex};
 pub(crate) use limits::{Lookups, MAX_REFERENCES, MAX_SCHEMA_BYTES, check_json_memory, check_name};
 pub(crate) use reading::{Caveat, Style};
-pub(crate) use record::{Decoded, Embedding, Part};
+pub(crate) use record::{Decoded, Embedding, Found, Part};
 pub(crate) use references::Gathered;
 pub(crate) use registered::{Fingerprint, Registered};
 pub(crate) use schema_id::SchemaId;

@@ -23,6 +23,13 @@ pub(crate) struct Found {
     pub(crate) relation: Relation,
 }
 
+impl Found {
+    /// Whether the records of this schema are Avro or Protobuf. Those of a JSON Schema are text.
+    pub(crate) fn is_binary(&self) -> bool {
+        !matches!(&self.schema, Ok((registered, _)) if registered.definition.schema_type() == "JSON")
+    }
+}
+
 /// What has become of a key or a value.
 #[derive(Debug, Default)]
 pub(crate) enum Part {

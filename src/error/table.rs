@@ -459,6 +459,9 @@ stable_codes! {
     /// A backup, a restore or a promotion is unfinished or lacks records, or the source removes records as fast as they
     /// are copied. Follow the hint, which is usually to run the command again.
     IncompleteCopy = row("incomplete_copy", Damaged),
+    /// A search has printed its matches, but couldn't look at some records: they are only in a bucket, weren't decoded,
+    /// or were removed meanwhile. The hint says how to search them.
+    IncompleteSearch = row("incomplete_search", Failed),
     /// A password or a token would be sent to another machine without TLS. Add `--tls-ca`.
     InsecureToken = row("insecure_token", Usage)
         .hint("give the CA of the server's certificate, with --tls-ca on the command line"),

@@ -39,6 +39,8 @@ pub struct RecordFilter {
     pub(crate) grep: Option<Pattern>,
     pub(crate) inverted_grep: Option<Pattern>,
     pub(crate) span: TimeSpan,
+    /// Whether the key, the value or a header has to look as if it named a schema.
+    pub(crate) needs_schema_id: bool,
     /// Whether a key or a header's value that is a decimal number also matches the eight bytes of Java's `Long`. Only
     /// HTTP offers this and the following options.
     pub(crate) matches_longs: bool,
@@ -153,7 +155,8 @@ impl RecordFilter {
         self.span.contains(record)
             && (!self.looks_at_key() || record.key.is_some_and(|key| self.matches_key(key)))
             && self.matches_headers(record)
-            && self.grep.as_ref().is_none_or(|pattern| pattern.is_match(record.value))
+            && (!self.needs_schema_id || may_have_schema_id(record))
+            && self.includes(record.value)
             && !self.excludes(record.value)
     }
 
@@ -174,6 +177,12 @@ impl RecordFilter {
     #[inline]
     fn equals(&self, wanted: &[u8], stored: &[u8]) -> bool {
         wanted == stored || (self.matches_longs && is_long_of(wanted, stored))
+    }
+
+    /// Whether a value has a match of the pattern, if there is one.
+    #[inline]
+    pub(crate) fn includes(&self, value: &[u8]) -> bool {
+        self.grep.as_ref().is_none_or(|pattern| pattern.is_match(value))
     }
 
     /// Whether a value has a match of the inverted pattern.
@@ -214,7 +223,7 @@ impl RecordFilter {
     pub(crate) fn if_any(self) -> Option<RecordFilter> {
         let looks_at_content =
             self.looks_at_key() || !self.headers.is_empty() || self.has_pattern();
-        (looks_at_content || self.span.is_limited()).then_some(self)
+        (looks_at_content || self.needs_schema_id || self.span.is_limited()).then_some(self)
     }
 
     /// Limits the conditions on headers, since each costs a pass over the headers of every record.
@@ -246,6 +255,13 @@ impl Selector for RecordFilter {
             _ => memmem::find(bytes, self.required_bytes().unwrap_or_default()),
         }
     }
+}
+
+/// In Confluent's wire format, the id of a schema follows a zero byte, or is in a header.
+fn may_have_schema_id(record: &RecordRef<'_>) -> bool {
+    record.value.starts_with(&[0])
+        || record.key.is_some_and(|key| key.starts_with(&[0]))
+        || record.headers.iter().any(|(name, _)| name.ends_with("_schema_id"))
 }
 
 /// Whether `stored` is the number that `digits` spell, as Java's `LongSerializer` writes it.

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use data_encoding::HEXLOWER;
 
 use super::template::Template;
-use crate::log::{Position, RecordRef};
+use crate::log::{LogName, Position, RecordRef};
 use crate::text::json_record;
 
 /// A format in which records are printed.
@@ -53,8 +53,31 @@ impl RecordFormat {
             RecordFormat::Value | RecordFormat::Base64 | RecordFormat::Hex => delimiter == b'\n',
             RecordFormat::Json => true,
             RecordFormat::Raw => false,
-            RecordFormat::Template(template) => template.ends_in_line_feed(delimiter),
+            RecordFormat::Template(template) => template.last_byte(delimiter) == Some(b'\n'),
         }
+    }
+
+    /// The format for the records of one log, whose name a template may print.
+    pub(crate) fn of_log(&self, log: &LogName) -> RecordFormat {
+        match self {
+            RecordFormat::Template(template) => {
+                RecordFormat::Template(template.of_log(log.as_str()))
+            }
+            other => other.clone(),
+        }
+    }
+
+    /// The line between two matches whose context doesn't meet. Only text has one, since programs parse the others.
+    pub(crate) fn separator(&self, delimiter: u8) -> Option<[u8; 3]> {
+        let end = match self {
+            RecordFormat::Value => delimiter,
+            RecordFormat::Template(template) => match template.last_byte(delimiter) {
+                Some(byte) if byte == delimiter || byte == 0 => byte,
+                _ => b'\n',
+            },
+            _ => return None,
+        };
+        Some([b'-', b'-', end])
     }
 
     /// Whether the user can choose a delimiter.

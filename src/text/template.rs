@@ -30,6 +30,8 @@ enum Part {
     Micros,
     Size,
     Position,
+    /// [`Template::of_log`] replaces it, since a record doesn't know its log.
+    LogName,
 }
 
 impl Template {
@@ -48,17 +50,30 @@ impl Template {
         Ok(template)
     }
 
+    /// The template for the records of a log, with its name in place of `%n`.
+    pub(crate) fn of_log(&self, name: &str) -> Template {
+        let named = |part: &Part| match part {
+            Part::LogName => Part::Text(name.into()),
+            other => other.clone(),
+        };
+        Template {
+            parts: self.parts.iter().map(named).collect(),
+            adds_delimiter: self.adds_delimiter,
+        }
+    }
+
+    /// The byte that ends each record, if there is one.
+    pub(crate) fn last_byte(&self, delimiter: u8) -> Option<u8> {
+        match self.parts.last() {
+            _ if self.adds_delimiter => Some(delimiter),
+            Some(Part::Text(text)) => text.last().copied(),
+            _ => None,
+        }
+    }
+
     /// Whether the delimiter follows each record.
     pub(crate) const fn adds_delimiter(&self) -> bool {
         self.adds_delimiter
-    }
-
-    /// Whether a line feed follows each record.
-    pub(crate) fn ends_in_line_feed(&self, delimiter: u8) -> bool {
-        if self.adds_delimiter {
-            return delimiter == b'\n';
-        }
-        matches!(self.parts.last(), Some(Part::Text(text)) if text.ends_with(b"\n"))
     }
 
     /// Whether the template has a `%p`.
@@ -86,6 +101,7 @@ impl Template {
             Some('T') => Part::Micros,
             Some('s') => Part::Size,
             Some('p') => Part::Position,
+            Some('n') => Part::LogName,
             Some('%') => {
                 self.text(b"%");
                 return Ok(());
@@ -95,7 +111,7 @@ impl Template {
                 return Err(format!(
                     "`%{found}` means nothing in a template: use %o offset, %v value, %b base64, \
                      %k key, %h headers, %t time, %l local time, %T microseconds, %s size, %p position, \
-                     or %%"
+                     %n log, or %%"
                 ));
             }
         });
@@ -170,6 +186,7 @@ impl Part {
                 None => out.write_all(b"-"),
             },
             Part::Size => write!(out, "{}", record.value.len()),
+            Part::LogName => Ok(()),
             Part::Position => write!(out, "{}", record.position),
         }
     }

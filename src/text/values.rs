@@ -50,17 +50,28 @@ pub(crate) fn parse_delimiter(text: &str) -> Result<u8, String> {
     }
 }
 
-/// Parses a header `name:value` or `name=value`.
-pub(crate) fn parse_header(text: &str) -> Result<Header, String> {
-    split_header(text.as_bytes()).ok_or_else(|| format!("`{text}` is not a header: use name:value"))
-}
-
-/// Splits a header at its first `:`, or without one at its first `=`. The value is all the rest, spaces included.
-pub(crate) fn split_header(text: &[u8]) -> Option<Header> {
-    let separator = memchr::memchr(b':', text).or_else(|| memchr::memchr(b'=', text));
-    let separator = separator.filter(|position| *position > 0)?;
-    let name = str::from_utf8(&text[..separator]).ok()?;
-    Some(Header { name: name.to_owned(), value: text[separator + 1..].to_vec() })
+/// Splits a header at its first `:` or `=`. The value is all the rest, spaces included. In the name, a backslash makes
+/// a separator or another backslash literal.
+pub(crate) fn parse_header(text: &[u8]) -> Result<Header, String> {
+    let mut name = Vec::new();
+    let mut rest = text;
+    loop {
+        rest = match rest {
+            [b':' | b'=', value @ ..] if !name.is_empty() => {
+                let name =
+                    String::from_utf8(name).map_err(|_| "a header's name has to be UTF-8")?;
+                return Ok(Header { name, value: value.to_vec() });
+            }
+            [] | [b':' | b'=', ..] => {
+                let text = String::from_utf8_lossy(text);
+                return Err(format!("`{text}` is not a header: use NAME=VALUE or NAME:VALUE"));
+            }
+            [b'\\', byte @ (b':' | b'=' | b'\\'), after @ ..] | [byte, after @ ..] => {
+                name.push(*byte);
+                after
+            }
+        };
+    }
 }
 
 /// Parses bytes in hex: `002a`, `00 2A`, `0x002a`, or `hex:002a` as the console shows them. The result isn't a `Vec`,
@@ -129,12 +140,22 @@ mod tests {
     }
 
     #[test]
-    fn a_header_has_a_name() {
-        let header = parse_header("a:b: c").expect("a header");
-        assert_eq!((header.name.as_str(), header.value.as_slice()), ("a", b"b: c".as_slice()));
-        assert_eq!(parse_header("a:").expect("a header").value, b"");
-        assert!(parse_header("a").is_err());
-        assert!(parse_header(":b").is_err());
+    fn a_header_is_split_at_its_first_separator() {
+        for (text, name, value) in [
+            ("a:b: c", "a", "b: c"),
+            ("a:", "a", ""),
+            ("url=http://x", "url", "http://x"),
+            ("trace:YWJjZA==", "trace", "YWJjZA=="),
+            (r"ce\:id\=x=\:1", "ce:id=x", r"\:1"),
+            (r"dir\\:c", r"dir\", "c"),
+            (r"a\b=c", r"a\b", "c"),
+        ] {
+            let header = parse_header(text.as_bytes()).expect(text);
+            assert_eq!((header.name.as_str(), &header.value[..]), (name, value.as_bytes()));
+        }
+        for bad in [&b"a"[..], b":b", b"=b", br"a\:b", b"\xFF=b"] {
+            assert!(parse_header(bad).is_err(), "{bad:?}");
+        }
     }
 
     #[test]

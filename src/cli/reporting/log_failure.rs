@@ -49,11 +49,11 @@ pub(crate) fn hint_by_code(
 ) -> Option<String> {
     let next = fields.get("next");
     match code {
-        StableCode::OffsetOutOfRange if next.is_some() && next == fields.get("lowest") => {
-            Some("the log is empty".into())
-        }
         StableCode::OffsetOutOfRange if is_before_start(fields) => {
             Some(format!("{REMOVED}; `proglog info` shows what the log holds"))
+        }
+        StableCode::OffsetOutOfRange if next.is_some() && next == fields.get("lowest") => {
+            Some("the log is empty".into())
         }
         StableCode::GroupActive
             if fields.get("members").is_some_and(|n_members| *n_members == 0) =>

@@ -76,6 +76,11 @@ impl BlockingClient {
         self.runtime.block_on(future)
     }
 
+    /// Polls a future for at most `time`. `None` if it isn't ready by then.
+    pub(crate) fn try_for<F: Future>(&self, time: Duration, future: F) -> Option<F::Output> {
+        self.block_on(async { tokio::time::timeout(time, future).await.ok() })
+    }
+
     /// A client of the log with this id.
     pub(crate) fn of(&self, log: &LogEntry) -> Client {
         self.client.log_with_id(&log.name, log.id)
@@ -94,15 +99,13 @@ impl BlockingClient {
         &self,
         call: impl Future<Output = Result<T, ClientError>>,
     ) -> Result<T, Failure> {
-        self.block_on(async {
-            let mut call = pin!(call);
-            loop {
-                match tokio::time::timeout(CHECK_INTERVAL, &mut call).await {
-                    Ok(response) => return response.map_err(|error| Failure::from(&error)),
-                    Err(_) => self.stop.check()?,
-                }
+        let mut call = pin!(call);
+        loop {
+            match self.try_for(CHECK_INTERVAL, &mut call) {
+                Some(response) => return response.map_err(|error| Failure::from(&error)),
+                None => self.stop.check()?,
             }
-        })
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Signals: which are caught, and which ask the program to stop.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use std::{io, thread};
@@ -30,6 +30,17 @@ pub(crate) fn stop_flag() -> Result<Arc<AtomicBool>, Failure> {
     }
     watch(&[SIGINT, SIGTERM], drop).map_err(|error| failed(&error))?;
     Ok(stopping)
+}
+
+/// The number of the signal that has asked the program to stop, or 0. A later one kills the process. The handler sets
+/// it, so it is there before a child that has got the same signal is seen to end.
+pub(crate) fn stop_signal() -> Result<Arc<AtomicUsize>, Failure> {
+    let seen = Arc::new(AtomicUsize::new(0));
+    for signal in stop_signals() {
+        flag::register_usize(signal, Arc::clone(&seen), signal as usize)
+            .map_err(|error| failed(&error))?;
+    }
+    on_stop(drop).map(|()| seen)
 }
 
 /// Calls `stop` on a new thread with the first signal that asks the program to stop. A later one kills the process.

@@ -1,11 +1,11 @@
-//! Ends a backup at a signal, between two writes.
+//! Ends a backup or a read at a signal, between two writes.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use super::signals::on_stop;
+use super::signals::stop_signal;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::error::StableCode;
@@ -15,13 +15,11 @@ pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The signal that has asked the program to stop, or 0.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Stop(Arc<AtomicI32>);
+pub(crate) struct Stop(Arc<AtomicUsize>);
 
 impl Stop {
     pub(crate) fn watch() -> Result<Stop, Failure> {
-        let stop = Stop::default();
-        let seen = Arc::clone(&stop.0);
-        on_stop(move |signal| seen.store(signal, Ordering::SeqCst)).map(|()| stop)
+        stop_signal().map(Stop)
     }
 
     /// Fails after a signal.
@@ -31,7 +29,7 @@ impl Stop {
             signal => {
                 let message = "the copy was stopped by a signal";
                 Err(Failure::new(StableCode::Interrupted, message)
-                    .exit(Exit::by_signal(signal))
+                    .exit(Exit::by_signal(signal as i32))
                     .hint("the same command continues it"))
             }
         }

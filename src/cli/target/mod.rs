@@ -2,8 +2,8 @@
 //!
 //! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors`
 //! their cursors, `groups` consumer groups, and `transactions` those of Kafka's producers. `records` has offsets and
-//! frames, `scans` reads records in parts, and `truncation` removes segments. `directory` keeps a directory's files
-//! open between calls, and `backup_source` lets a backup read a target. `other_topics` names the topics that a
+//! frames, `scans` reads records into a `sink`, and `truncation` removes segments. `directory` keeps a directory's
+//! files open between calls, and `backup_source` lets a backup read a target. `other_topics` names the topics that a
 //! command on the default log leaves out.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
@@ -16,6 +16,7 @@ mod logs;
 mod other_topics;
 mod records;
 mod scans;
+mod sink;
 mod topics;
 mod transactions;
 mod truncation;
@@ -24,8 +25,9 @@ use std::path::Path;
 
 pub(crate) use self::directory::Directory;
 pub(super) use self::logs::entry_of;
-pub(super) use self::records::Bounds;
-pub(super) use self::scans::{Gap, ScanRequest, Scanner};
+pub(super) use self::records::{Bounds, Resolved};
+pub(super) use self::scans::{OpenScan, Scanned, Take};
+pub(super) use self::sink::{Gap, ScanRequest, Sink};
 pub(super) use self::truncation::{Removal, RemovedSegments, TruncatePoint, Truncation};
 use super::reporting::place::Place;
 #[cfg(feature = "program")]

@@ -35,6 +35,14 @@ pub(crate) struct Bounds {
     pub(crate) record_bytes: u64,
 }
 
+/// A range, and how far its log could be read at the same moment.
+pub(crate) struct Resolved {
+    pub(crate) range: ReadRange,
+    pub(crate) stable_offset: Offset,
+    /// Why that isn't the end of the log.
+    pub(crate) stop: Option<ReadStop>,
+}
+
 impl Target {
     /// The offsets that `spec` stands for now.
     pub(crate) fn resolve(&self, log: &LogEntry, spec: OffsetSpec) -> Result<ReadRange, Failure> {
@@ -48,7 +56,7 @@ impl Target {
         spec: OffsetSpec,
         now_us: u64,
     ) -> Result<ReadRange, Failure> {
-        self.resolve_as(log, spec, SpanEnd::Position, now_us)
+        Ok(self.resolve_as(log, spec, SpanEnd::Position, now_us)?.range)
     }
 
     /// Like [`Target::resolve_at`], also for a search.
@@ -58,24 +66,24 @@ impl Target {
         spec: OffsetSpec,
         span_end: SpanEnd,
         now_us: u64,
-    ) -> Result<ReadRange, Failure> {
+    ) -> Result<Resolved, Failure> {
         Ok(match self {
             Target::Directory(dir) => {
-                // A cursor may point at an evicted record, and mustn't skip it.
                 let reader = dir.refreshed(log)?;
-                resolve_in_directory(spec, span_end, &reader, reader.log_start()?, now_us)?
+                let start = match span_end {
+                    // A cursor may point at an evicted record, and mustn't skip it.
+                    SpanEnd::Position => reader.log_start()?,
+                    SpanEnd::Search => reader.first_readable(),
+                };
+                let range = resolve_in_directory(spec, span_end, &reader, start, now_us)?;
+                Resolved { range, stable_offset: reader.stable_offset(), stop: reader.stop() }
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
-                let times = spec.times(now_us);
-                let status = server.call(server.of(log).info(&times))?;
-                resolve_on_server(
-                    spec,
-                    span_end,
-                    &status,
-                    &server.gaps_for(spec, &log.name)?,
-                    now_us,
-                )?
+                let status = server.call(server.of(log).info(&spec.times(now_us)))?;
+                let gaps = server.gaps_for(spec, &log.name)?;
+                let range = resolve_on_server(spec, span_end, &status, &gaps, now_us)?;
+                Resolved { range, stable_offset: status.next, stop: status.stop() }
             }
         })
     }

@@ -1,24 +1,23 @@
-//! Reads a part of a target's log, for a caller that takes turns between many. Nothing stays open between two calls.
+//! Reads the records and the gaps of a target's log: in one call, or with a scan that stays open and can wait for more.
+
+#[cfg(feature = "program")]
+mod server;
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
 
+#[cfg(feature = "program")]
+use self::server::ServerScan;
 use super::Target;
+use super::sink::{Gap, ScanRequest, Sink};
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-#[cfg(feature = "program")]
-use crate::cli::system::blocking_client::BlockingClient;
-#[cfg(feature = "program")]
-use crate::client::{Client, ClientError, RecordsOptions};
-use crate::log::{LogEntry, LogError, LogReader, Offset, ReadStop, RecordRef, Scan, VisitEnd};
-use crate::records::filter::RecordFilter;
+use crate::cli::reporting::held_back::note_stop;
+use crate::log::{LogEntry, LogError, LogReader, Offset, ReadStop, RecordRef, Scan, Visitor};
 
-/// The records to read.
-pub(crate) struct ScanRequest<'a> {
-    pub(crate) offsets: Range<Offset>,
-    pub(crate) filter: Option<&'a RecordFilter>,
-    pub(crate) skips_corrupt: bool,
-    /// About how many bytes the caller takes, so that a server sends no more at a time.
-    pub(crate) max_bytes: u32,
-}
+/// How long to wait for a record in a directory before checking whether to go on.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How far a scan has come.
 pub(crate) struct Scanned {
@@ -31,18 +30,23 @@ pub(crate) struct Scanned {
     pub(crate) stop: Option<ReadStop>,
 }
 
-/// Records that can't be read any more.
-pub(crate) struct Gap {
-    pub(crate) offsets: Range<Offset>,
-    /// The damage that was skipped; `None` if a repair has discarded the records.
-    pub(crate) damage: Option<String>,
-}
-
 /// Gets a record. Returns `false` to end the scan before it.
 pub(crate) type Take<'a> = &'a mut dyn FnMut(&RecordRef<'_>) -> bool;
 
-/// Scans a certain log, as [`Target::scan`] does.
-pub(crate) type Scanner<'a> = &'a dyn Fn(&ScanRequest<'_>, Take<'_>) -> Result<Scanned, Failure>;
+/// A scan that keeps its files or its stream open, and notices if another log takes the place of its own.
+#[allow(clippy::large_enum_variant, reason = "a command has one at a time")]
+pub(crate) enum OpenScan {
+    Files(Arc<LogReader>, Scan),
+    #[cfg(feature = "program")]
+    Server(ServerScan),
+}
+
+/// The sink of [`Target::scan`].
+struct Collector<'a> {
+    take: Take<'a>,
+    gaps: Vec<Gap>,
+    is_full: bool,
+}
 
 impl Target {
     /// Offers `take` the matching records of a range. A failure behind some records is left to the next call.
@@ -52,113 +56,153 @@ impl Target {
         request: &ScanRequest<'_>,
         take: Take<'_>,
     ) -> Result<Scanned, Failure> {
+        let Range { start, end } = request.offsets;
+        let mut scan = self.open_scan(log, request, 0)?;
+        let mut sink = Collector { take, gaps: Vec::new(), is_full: false };
+        let read = scan.read(request, &mut sink);
+
+        let gaps = sink.gaps;
+        match read {
+            Err(failure) if scan.position() <= start => Err(failure),
+            Ok(()) if !sink.is_full => {
+                let stop = scan.stop().filter(|stop| stop.offset() < end);
+                Ok(Scanned { next: stop.map_or(end, |stop| stop.offset().max(start)), gaps, stop })
+            }
+            _ => Ok(Scanned { next: scan.position().min(end), gaps, stop: None }),
+        }
+    }
+
+    /// Opens a scan at the start of a request. A server sends at most `max_records` at a time, unless that is 0.
+    #[cfg_attr(not(feature = "program"), expect(unused_variables, reason = "it is for a server"))]
+    pub(crate) fn open_scan(
+        &self,
+        log: &LogEntry,
+        request: &ScanRequest<'_>,
+        max_records: u32,
+    ) -> Result<OpenScan, Failure> {
         match self {
-            Target::Directory(dir) => request.run_on_files(&*dir.reader(log)?, take),
+            Target::Directory(dir) => {
+                let reader = dir.reader(log)?;
+                let scan = reader.scan(request.offsets.start).map_err(|it| updated(it, &reader))?;
+                Ok(OpenScan::Files(reader, scan))
+            }
             #[cfg(feature = "program")]
-            Target::Server(server) => request.run_on_server(server, server.of(log), take),
+            Target::Server(server) => {
+                Ok(OpenScan::Server(ServerScan::new(server, log, request, max_records)))
+            }
         }
     }
 }
 
-impl ScanRequest<'_> {
-    /// Like [`Target::scan`], for a log that is open already.
-    pub(crate) fn run_on_files(
-        &self,
-        reader: &LogReader,
-        take: Take<'_>,
-    ) -> Result<Scanned, Failure> {
-        let mut scanned = Scanned { next: self.offsets.start, gaps: Vec::new(), stop: None };
-        let mut scan = reader.scan(self.offsets.start)?;
-        let ended = scan_files(&mut scan, self, take, &mut scanned);
-        let lost = scan.take_lost().into_iter();
-        scanned.gaps.extend(lost.map(|offsets| Gap { offsets, damage: None }));
-
-        let ends_early = |stop: &ReadStop| ended.as_ref().is_ok_and(|next| stop.offset() < *next);
-        scanned.stop = reader.stop().filter(ends_early);
-        let stop = scanned.stop.map(|stop| stop.offset().max(self.offsets.start));
-        self.finish(ended.map(|next| stop.unwrap_or(next)).map_err(Failure::from), scanned)
+impl OpenScan {
+    /// Reads on up to the end of the request, until the sink stops it, or until no more records are visible. Each call
+    /// has to have the filter with which the scan was opened.
+    pub(crate) fn read(
+        &mut self,
+        request: &ScanRequest<'_>,
+        sink: &mut impl Sink,
+    ) -> Result<(), Failure> {
+        match self {
+            OpenScan::Files(reader, scan) => {
+                read_files(scan, request, sink).map_err(|error| updated(error, reader))
+            }
+            #[cfg(feature = "program")]
+            OpenScan::Server(scan) => scan.read(request.offsets.end, sink),
+        }
     }
 
-    /// Like [`Target::scan`], for the log of a client.
-    #[cfg(feature = "program")]
-    pub(crate) fn run_on_server(
-        &self,
-        server: &BlockingClient,
-        client: Client,
-        take: Take<'_>,
-    ) -> Result<Scanned, Failure> {
-        let mut scanned = Scanned { next: self.offsets.start, gaps: Vec::new(), stop: None };
-        let ended = server.call(scan_server(client, self, take, &mut scanned));
-        self.finish(ended, scanned)
+    /// The offset before which each record was taken, filtered out, or reported as missing.
+    pub(crate) fn position(&self) -> Offset {
+        match self {
+            OpenScan::Files(_, scan) => scan.position(),
+            #[cfg(feature = "program")]
+            OpenScan::Server(scan) => scan.position,
+        }
     }
 
-    fn finish(&self, ended: Result<Offset, Failure>, scanned: Scanned) -> Result<Scanned, Failure> {
-        match ended {
-            Ok(next) => Ok(Scanned { next, ..scanned }),
-            Err(failure) if scanned.next == self.offsets.start => Err(failure),
-            Err(_) => Ok(scanned),
+    /// Where and why reading a directory stops before the end of its log. A server's stream doesn't tell.
+    pub(crate) fn stop(&self) -> Option<ReadStop> {
+        match self {
+            OpenScan::Files(reader, _) => reader.stop(),
+            #[cfg(feature = "program")]
+            OpenScan::Server(_) => None,
+        }
+    }
+
+    /// Waits for the offset `next` while `goes_on` allows that, and returns the offset up to which the scan can read
+    /// then. Notes it if a transaction is the reason for the wait.
+    pub(crate) fn wait(
+        &mut self,
+        next: Offset,
+        context: &Context,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<Option<Offset>, Failure> {
+        match self {
+            OpenScan::Files(reader, scan) => loop {
+                if reader.wait_for(next, CHECK_INTERVAL)? {
+                    return Ok(Some(reader.stable_offset()));
+                }
+                // Only the scan notices that a shorter log has taken the place of its own.
+                if reader.stable_offset() < next {
+                    scan.next_record().transpose()?;
+                }
+                note_stop(context, &context.log, reader.stop());
+                if !goes_on() {
+                    return Ok(None);
+                }
+            },
+            #[cfg(feature = "program")]
+            OpenScan::Server(scan) => scan.wait(next, context, goes_on),
         }
     }
 }
 
-/// Returns the offset at which to continue. `scanned` has that of the last record that was taken.
-fn scan_files(
+fn read_files(
     scan: &mut Scan,
     request: &ScanRequest<'_>,
-    take: Take<'_>,
-    scanned: &mut Scanned,
-) -> Result<Offset, LogError> {
-    let end = request.offsets.end;
+    sink: &mut impl Sink,
+) -> Result<(), LogError> {
     loop {
-        let mut offer = |record: &RecordRef<'_>| {
-            let is_taken = take(record);
-            if is_taken {
-                scanned.next = record.offset.next();
-            }
-            is_taken
-        };
-        match scan.visit(end, request.filter, &mut offer) {
-            Ok(VisitEnd::Stopped) => return Ok(scan.position()),
-            Ok(VisitEnd::Reached | VisitEnd::Paused) => return Ok(end),
+        let visited = scan.visit(request.offsets.end, request.filter, sink);
+        for offsets in scan.take_lost() {
+            sink.skip(Gap { offsets, damage: None });
+        }
+        match visited {
             Err(LogError::Corrupt(corruption)) if request.skips_corrupt => {
                 let offsets = scan.skip_corrupt()?;
                 if offsets.is_empty() {
                     return Err(LogError::Corrupt(corruption));
                 }
-                scanned.gaps.push(Gap { offsets, damage: Some(corruption.to_string()) });
+                sink.skip(Gap { offsets, damage: Some(corruption.to_string()) });
             }
-            Err(error) => return Err(error),
+            visited => return visited.map(drop),
         }
     }
 }
 
-/// Like [`scan_files`].
-#[cfg(feature = "program")]
-async fn scan_server(
-    client: Client,
-    request: &ScanRequest<'_>,
-    take: Take<'_>,
-    scanned: &mut Scanned,
-) -> Result<Offset, ClientError> {
-    let options = RecordsOptions {
-        end: Some(request.offsets.end),
-        max_bytes: request.max_bytes,
-        skip_corrupt: request.skips_corrupt,
-        ..RecordsOptions::default()
-    };
-    let records = client.records(request.offsets.start, options);
-    let mut records = records.matching(request.filter.cloned().unwrap_or_default());
-    while let Some(chunk) = records.next_chunk().await? {
-        scanned.gaps.extend(chunk.missing.into_iter().map(|missing| Gap {
-            offsets: missing.offsets,
-            damage: (!missing.is_lost).then_some(missing.reason),
-        }));
-        for record in &chunk.records {
-            if !take(&record.borrowed()) {
-                return Ok(record.offset);
-            }
-            scanned.next = record.offset.next();
+/// The failure of a scan. If retention has overtaken it, that names the offsets that the log has now, since the reader
+/// knows only those that it has found at its start.
+fn updated(error: LogError, reader: &LogReader) -> Failure {
+    match error {
+        LogError::OutOfRange { offset, lowest, .. }
+            if offset < lowest && reader.refresh().is_ok() =>
+        {
+            let lowest = lowest.max(reader.first_readable());
+            LogError::OutOfRange { offset, lowest, next: reader.append_offset() }.into()
         }
+        error => error.into(),
     }
-    Ok(request.offsets.end)
+}
+
+impl Visitor for Collector<'_> {
+    fn take(&mut self, record: &RecordRef<'_>) -> bool {
+        self.is_full = !(self.take)(record);
+        !self.is_full
+    }
+}
+
+impl Sink for Collector<'_> {
+    fn skip(&mut self, gap: Gap) {
+        self.gaps.push(gap);
+    }
 }

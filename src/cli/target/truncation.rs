@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::Target;
 use super::directory::Directory;
 use super::records::Bounds;
-use super::scans::ScanRequest;
+use super::sink::ScanRequest;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;

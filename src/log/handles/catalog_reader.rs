@@ -152,7 +152,10 @@ impl CatalogReader {
     /// `LogMissing` if the log's directory or its segments are gone, and the errors of [`LogReader::open`].
     pub fn read(&self, log: &LogEntry) -> Result<LogReader, LogError> {
         let dir = existing_dir(&self.file.folder, log)?;
-        LogReader::open_in(&LogDir::open(dir.fs, &dir.path)?, Some(&self.shared))
+        // The directory itself may be a named log, whose transactions are in another catalog.
+        let is_foreign = log.name.is_default() && self.is_of_named_log();
+        let shared = if is_foreign { None } else { Some(&self.shared) };
+        LogReader::open_in(&LogDir::open(dir.fs, &dir.path)?, shared)
     }
 
     /// Like [`CatalogReader::read`], for a caller that may hold [`CatalogReader::lock`]. That lock would pass for a

@@ -147,7 +147,7 @@ pub(super) async fn in_batches(
 
 /// Checks the filter of a request; `None` if it has no condition.
 pub(super) fn filter_of(request: &v1::ConsumeBatchRequest) -> Result<Option<RecordFilter>, Status> {
-    let Some(v1::Filter { key, headers, grep, inverted_grep, since_us, until_us }) =
+    let Some(v1::Filter { key, headers, grep, inverted_grep, since_us, until_us, needs_schema_id }) =
         &request.filter
     else {
         return Ok(None);
@@ -156,6 +156,7 @@ pub(super) fn filter_of(request: &v1::ConsumeBatchRequest) -> Result<Option<Reco
     filter =
         headers.iter().fold(filter, |filter, header| filter.header(&header.name, &*header.value));
     filter.span = TimeSpan { since_us: *since_us, until_us: *until_us };
+    filter.needs_schema_id = *needs_schema_id;
     filter.check_size().map_err(bad_filter)?;
     if !grep.is_empty() {
         filter = filter.grep(grep).map_err(|error| bad_filter(&error.to_string()))?;

@@ -7,7 +7,8 @@ use serde::de::IgnoredAny;
 use crate::text::byte_order_mark::without_mark;
 
 /// The fields of records, and `missing`, which stands for records that a server couldn't read.
-const RECORD_FIELDS: [&str; 12] = [
+const RECORD_FIELDS: [&str; 13] = [
+    "log",
     "partition",
     "text",
     "value",

@@ -101,6 +101,8 @@ pub(crate) struct RecordLine {
     _match: Option<IgnoredAny>,
     #[serde(rename = "decoded")]
     _decoded: Option<IgnoredAny>,
+    #[serde(rename = "log")]
+    _log: Option<IgnoredAny>,
     partition: Option<i64>,
 }
 

@@ -124,8 +124,10 @@ pub(crate) struct AppendArgs {
     pub(super) max_timestamp_ahead: Duration,
 
     /// Header of each record (with --format json: of those without any), also as NAME=VALUE; repeatable
+    ///
+    /// The name ends at the first : or =. Write those in a name as \: and \=.
     #[arg(short = 'H', long, env = "PROGLOG_HEADER", value_name = "NAME:VALUE")]
-    #[arg(value_parser = parse_header)]
+    #[arg(value_parser = |text: &str| parse_header(text.as_bytes()))]
     pub(super) header: Vec<Header>,
 
     /// Append only if the first record gets this offset, else exit with 5

@@ -1,19 +1,20 @@
 //! The flags and help of `read`.
 
 use std::ffi::OsString;
-use std::sync::Arc;
 
 use clap::Args;
 
-use super::decoding::{DecodeArgs, Decoder};
+use super::decoding::DecodeArgs;
 use super::filter_args::FilterArgs;
 use super::range_args::RangeArgs;
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::partition_args::PartitionArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::typed_flags::TypedFlags;
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-use crate::log::{Cursor, GroupChange, LogName};
+use crate::log::{Cursor, GroupChange, LogChoice, LogName};
+use crate::records::time_span::TimeSpan;
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::SpanEnd;
@@ -36,6 +37,7 @@ A format with a percent sign is a template:
   %o %s          the offset; the size
   %t %l %T       the own time in UTC; the same in local time; the stored time in microseconds
   %p             the position in the segment's store; with --topic, the partition
+  %n             the name of the log
   \\n \\t \\r \\0    a line end and other characters; \\\\ and %% stand for themselves
 The delimiter follows each record, unless the format is `raw`, or a template that ends in \\n, \\0 or \\c.
 
@@ -43,7 +45,8 @@ Examples:
   proglog read --offset 10:20 --format json
   proglog read --grep ERROR --tail 10 --follow
   proglog read --since 22:00 --until 02:00 --format '%l %v'
-  proglog read --since 1h | grep -C 3 ERROR
+  proglog read --grep ERROR -A 20 --tail 3
+  proglog read --log web --log db --since 1h --format '%n %v'
   proglog read --grep ERROR --format %o | wc -l
   proglog read --key order-7 --grep refund -i
   proglog read --topic orders --key order-7 --format '%p %o %v'
@@ -58,7 +61,11 @@ Examples:
   proglog read --topic orders --group mailer
 
 Filters select among the records of --offset, --since and --until, and all of them have to match. --count
-and --tail count matches. A cursor moves past the other records, too.
+and --tail count matches. A cursor moves past the other records, too. A search that couldn't look at some
+records prints its matches, and then exits with 1.
+
+-A, -B and -C print context as grep does. Each match stays together with its context, and `value` and
+templates print -- between records that aren't neighbours.
 
 With --latest, filters select among the newest records, so they never return an older value. --follow then
 goes on with every record that is appended.
@@ -68,7 +75,8 @@ formats use the stored bytes. --grep searches the JSON. --key matches the JSON, 
 or the stored bytes. --latest compares the stored bytes of keys.
 
 With --topic the records of all partitions are merged by time, and JSON has their `partition`. Offsets in
-numbers and cursors belong to one partition, so they need --partition.
+numbers and cursors belong to one partition, so they need --partition. Several --log are merged in the same
+way, and JSON has their `log`.
 
 With --cursor or --group, the start of --offset counts only the first time. After a crash records may come again,
 but none is skipped. A pipe hides the failure of its reader, so let proglog run a COMMAND instead. It
@@ -86,6 +94,12 @@ pub(crate) struct ReadArgs {
 
     #[command(flatten)]
     pub(super) range: RangeArgs,
+
+    /// A named log, or a topic's partition such as orders~0; repeat it to merge several logs by time [default: the
+    /// default log, @default]
+    // This takes the place of the global flag, which gets the first value.
+    #[arg(id = "log", long = "log", env = "PROGLOG_LOG", value_name = "NAME", value_parser = LogChoice::parse)]
+    log_choices: Vec<LogChoice>,
 
     /// Read all partitions of this topic, merged by time
     #[arg(short, long, env = "PROGLOG_TOPIC", value_name = "NAME")]
@@ -106,7 +120,7 @@ pub(crate) struct ReadArgs {
     #[command(flatten)]
     pub(super) filter: FilterArgs,
 
-    /// Wait for more records at the end
+    /// Wait for more records at the end; with --until, until that time has passed
     #[arg(short, long)]
     pub(super) follow: bool,
 
@@ -146,7 +160,8 @@ pub(crate) struct ReadArgs {
     #[arg(help_heading = "Continuing where the last read ended")]
     pub(super) batch_records: Option<u64>,
 
-    /// With --cursor or --group: a command that gets the records as its input; they are committed only if it exits with 0
+    /// With --cursor or --group: a command that gets the records as its input; they are committed only if it exits
+    /// with 0
     #[arg(last = true, value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
 
@@ -157,27 +172,141 @@ pub(crate) struct ReadArgs {
     #[command(flatten)]
     pub(super) decoding: DecodeArgs,
 
+    /// The logs that are read, unless a topic is.
     #[arg(skip)]
-    pub(super) decoder: Option<Arc<Decoder>>,
+    pub(super) logs: Vec<LogName>,
 
     #[arg(skip)]
     pub(crate) typed: TypedFlags,
 }
 
 impl ReadArgs {
-    /// Makes `offset` the range of all flags. They override an offset from the environment or the configuration file.
-    pub(super) fn narrow_offset(&mut self) -> Result<(), Failure> {
+    /// The values of `--log`, if it is repeated after the word `read`. Otherwise the context has the log.
+    pub(crate) fn repeated_logs(&self) -> &[LogChoice] {
+        if self.typed.has("--log") && self.log_choices.len() > 1 { &self.log_choices } else { &[] }
+    }
+
+    /// Derives the logs, the range, the filters and the format from the flags.
+    pub(super) fn complete(&mut self, context: &Context) -> Result<(), Failure> {
+        let mut logs = Vec::from_iter(self.topic.is_none().then(|| context.log.clone()));
+        for choice in self.repeated_logs() {
+            if !logs.contains(&choice.log) {
+                logs.push(choice.log.clone());
+            }
+        }
+        self.logs = logs;
+        if context.is_json() {
+            self.format.get_or_insert(RecordFormat::Json);
+        }
+
+        // The flags for a range override an offset from the environment or the configuration file.
         if self.range.is_given() {
             let offset = if self.typed.has("--offset") { self.offset } else { OffsetSpec::Start };
-            self.offset = self.range.narrow(offset, self.cursor.is_some())?;
+            self.offset = self.range.narrow(offset, self.cursor.is_some(), self.follow)?;
         }
-        if self.span_end() == SpanEnd::Search {
-            // The range and the filter have to mean the same moments.
-            let now_us = now_us();
-            self.offset = self.offset.fixed_at(now_us);
-            self.filter.set_span(self.offset.span(now_us));
+        // Each partition and the filter have to mean the same moments.
+        let now_us = now_us();
+        self.offset = self.offset.fixed_at(now_us);
+        let span = if self.commits() { TimeSpan::default() } else { self.offset.span(now_us) };
+        self.filter.compile(span, self.decoding.is_wanted())
+    }
+
+    /// Rejects the flags that don't fit each other. `log` is the command's log.
+    pub(super) fn check(&self, log: &LogName) -> Result<(), Failure> {
+        self.check_format()?;
+        let usage = |message: &str, hint: &str| Err(Failure::usage(message).hint(hint));
+        let has_range = self.range.is_given() || self.offset != OffsetSpec::Start;
+        if self.latest && (self.commits() || has_range) {
+            let hint = "leave out --offset, --since, --until, --tail, --cursor and --group; `--last` prints the newest \
+                        record";
+            return usage("--latest reads the whole log", hint);
+        }
+        if self.filter.context().is_some() && (self.commits() || self.latest) {
+            return usage(
+                "a cursor, a group and --latest print no context",
+                "leave out -A, -B and -C, or search with --since or --tail",
+            );
+        }
+
+        let has_numbers = matches!(self.offset, OffsetSpec::From(_) | OffsetSpec::Range { .. });
+        if self.logs.len() > 1 && (self.commits() || has_numbers) {
+            return usage(
+                "each log has its own offsets and cursors",
+                "name one --log; for several, use --tail N, --since, or --offset with start, end, -N or @TIME",
+            );
+        }
+        self.check_commits(log)?;
+        if self.topic.is_some() && has_numbers {
+            return usage(
+                "each partition of a topic has its own offsets",
+                "use --tail N, --since, or --offset with start, end, -N or @TIME; or read one partition, as with \
+                 --partition 0",
+            );
         }
         Ok(())
+    }
+
+    fn check_commits(&self, log: &LogName) -> Result<(), Failure> {
+        let usage = |message: &str, hint: &str| Err(Failure::usage(message).hint(hint));
+        match (&self.group, &self.cursor, &self.topic) {
+            (Some(_), Some(_), _) => {
+                usage("--cursor and --group both say where to start", "leave one out")
+            }
+            (Some(_), None, _) if self.range.n_last().is_some() => usage(
+                "--tail would make a group skip records",
+                "leave out --group; `--offset -N` starts a new group at the newest N records",
+            ),
+            (Some(_), None, None) if self.partition.number.is_some() => usage(
+                "--group reads all partitions of a topic",
+                "leave out --partition, or use --cursor",
+            ),
+            (Some(_), None, None) if !log.is_default() => usage(
+                "--group needs a topic",
+                &format!("use `--topic {}` in place of --log, or use --cursor", log.topic()),
+            ),
+            (Some(_), None, None) => {
+                usage("--group needs a topic", "add --topic NAME; for one log, use --cursor")
+            }
+            (None, Some(_), Some(_)) => usage(
+                "a cursor belongs to one log, not to a topic",
+                "read one partition, as with --partition 0, or use --group instead of --cursor",
+            ),
+            (None, None, _) if !self.command.is_empty() => usage(
+                "a command after `--` needs a cursor or a group",
+                "name one with --cursor or --group, or use a pipe",
+            ),
+            (None, None, _) if self.batch_records.is_some() => usage(
+                "--batch-records needs a cursor or a group",
+                "name one with --cursor or --group, or use --count",
+            ),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_format(&self) -> Result<(), Failure> {
+        let is_of_topic = self.topic.is_some() || self.partition.number.is_some();
+        if self.format().has_position() && self.server.server.is_some() && !is_of_topic {
+            let message = "%p is a position in a file, which a server doesn't report";
+            return Err(Failure::usage(message).hint("read the server's directory instead"));
+        }
+
+        // With `--format raw`, `--chomp` would remove the last byte of a value.
+        let flag = match self {
+            _ if self.format().has_delimiter() => return Ok(()),
+            ReadArgs { delimiter: Some(_), .. } => "--delimiter",
+            ReadArgs { chomp: true, .. } => "--chomp",
+            _ => return Ok(()),
+        };
+        let message = "is for formats that end a record with a delimiter: not json, not raw";
+        Err(Failure::usage(format!("{flag} {message}")))
+    }
+
+    pub(super) fn format(&self) -> &RecordFormat {
+        self.format.as_ref().unwrap_or(&RecordFormat::Value)
+    }
+
+    pub(super) fn delimiter(&self) -> u8 {
+        self.delimiter.unwrap_or(b'\n')
     }
 
     /// A cursor and a group skip nothing, so for them a time is a position. Other reads search by own time.
@@ -195,13 +324,27 @@ impl ReadArgs {
         self.cursor.is_some() || self.group.is_some()
     }
 
-    /// Whether records are filtered after a scan has returned them, so that the scan can't count the matches.
-    pub(super) fn filters_decoded(&self) -> bool {
-        self.decoder.as_ref().is_some_and(|decoder| decoder.has_filter())
+    /// Whether the read may have several logs.
+    pub(super) const fn merges(&self) -> bool {
+        self.topic.is_some() || self.logs.len() > 1
     }
 
-    /// Whether the command ends at an open transaction, instead of waiting for it.
-    pub(super) const fn ends_at_stable_offset(&self) -> bool {
-        !self.follow || matches!(self.offset, OffsetSpec::Times { to: Some(_), .. })
+    /// What `--offset` means for a cursor or a group that exists.
+    pub(super) const fn offset_without_start(&self) -> OffsetSpec {
+        match self.offset {
+            OffsetSpec::Range { to, .. } => OffsetSpec::Range { from: None, to },
+            OffsetSpec::Times { to, .. } => OffsetSpec::Times { from: None, to },
+            _ => OffsetSpec::Start,
+        }
+    }
+
+    /// The time at which the range starts, in Unix microseconds.
+    pub(super) fn start_time_us(&self) -> Option<u64> {
+        self.offset.span(now_us()).since_us
+    }
+
+    /// The time at which the range ends, in Unix microseconds.
+    pub(super) fn end_time_us(&self) -> Option<u64> {
+        self.offset.span(now_us()).until_us
     }
 }

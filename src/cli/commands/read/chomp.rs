@@ -6,15 +6,11 @@ use super::args::ReadArgs;
 
 /// Applies `--chomp`, if that is given.
 pub(super) fn chomped<'a>(args: &ReadArgs, out: &'a mut dyn Write) -> Box<dyn Write + 'a> {
-    if args.chomp {
-        Box::new(ChompWriter::new(out, args.delimiter.unwrap_or(b'\n')))
-    } else {
-        Box::new(out)
-    }
+    if args.chomp { Box::new(ChompWriter::new(out, args.delimiter())) } else { Box::new(out) }
 }
 
 /// Writes everything to `out`, but holds each delimiter back until more follows.
-pub(crate) struct ChompWriter<W> {
+struct ChompWriter<W> {
     out: W,
     delimiter: u8,
     /// Whether a delimiter is held back.
@@ -22,7 +18,7 @@ pub(crate) struct ChompWriter<W> {
 }
 
 impl<W: Write> ChompWriter<W> {
-    pub(crate) fn new(out: W, delimiter: u8) -> Self {
+    fn new(out: W, delimiter: u8) -> Self {
         ChompWriter { out, delimiter, held: false }
     }
 }

@@ -4,14 +4,13 @@
 
 mod args;
 mod decoder;
+mod encoded;
 mod misses;
 mod notes;
-mod outside_runtime;
 mod registry;
 mod schema_file;
-mod suggestion;
 mod topic;
 
 pub(super) use self::args::DecodeArgs;
 pub(super) use self::decoder::Decoder;
-pub(super) use self::suggestion::suggest;
+pub(super) use self::encoded::EncodedRecords;

@@ -9,9 +9,9 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 
 use crate::cli::reporting::failure::Failure;
 use crate::log::Header;
-use crate::records::filter::{RecordFilter, parse_header};
+use crate::records::filter::RecordFilter;
 use crate::records::time_span::TimeSpan;
-use crate::text::values::{parse_hex, split_header};
+use crate::text::values::{parse_header, parse_hex};
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct FilterArgs {
@@ -26,8 +26,10 @@ pub(super) struct FilterArgs {
     key_hex: Option<Box<[u8]>>,
 
     /// Only records with this header, also as NAME:VALUE; repeatable
+    ///
+    /// The name ends at the first : or =. Write those in a name as \: and \=.
     #[arg(short = 'H', long, value_name = "NAME=VALUE")]
-    #[arg(value_parser = OsStringValueParser::new().try_map(|text| parse_either(text.as_bytes())))]
+    #[arg(value_parser = OsStringValueParser::new().try_map(|text| parse_header(text.as_bytes())))]
     #[arg(help_heading = "Filters")]
     header: Vec<Header>,
 
@@ -55,61 +57,110 @@ pub(super) struct FilterArgs {
     #[arg(help_heading = "Filters")]
     invert_match: bool,
 
+    /// Also print N records after each match, from its own partition
+    #[arg(short = 'A', long, value_name = "N")]
+    #[arg(help_heading = "Filters")]
+    after_context: Option<u64>,
+
+    /// Also print N records before each match
+    #[arg(short = 'B', long, value_name = "N")]
+    #[arg(help_heading = "Filters")]
+    before_context: Option<u64>,
+
+    /// Also print N records before and after each match
+    #[arg(short = 'C', long, value_name = "N")]
+    #[arg(help_heading = "Filters")]
+    context: Option<u64>,
+
     #[arg(skip)]
-    filter: RecordFilter,
+    stored: Option<RecordFilter>,
+
+    #[arg(skip)]
+    decoded: Option<RecordFilter>,
 }
 
-/// Splits a header at its first `=`, or without one at its first `:`.
-fn parse_either(text: &[u8]) -> Result<Header, &'static str> {
-    let header = if text.contains(&b'=') { parse_header(text).ok() } else { split_header(text) };
-    header.ok_or("use NAME=VALUE or NAME:VALUE")
+/// How many records are printed around each match.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ContextSize {
+    pub(super) n_before: u64,
+    pub(super) n_after: u64,
+}
+
+/// What the conditions on a decoded record have found.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Verdict {
+    pub(super) is_match: bool,
+    /// Whether they have seen bytes where they need JSON.
+    pub(super) is_undecoded: bool,
+}
+
+impl Verdict {
+    pub(super) const MATCH: Verdict = Verdict { is_match: true, is_undecoded: false };
 }
 
 impl FilterArgs {
-    /// Builds the filter. `-i` and `-F` become part of the pattern, so that any server understands them.
-    pub(super) fn compile(&mut self) -> Result<(), Failure> {
+    /// Builds the filters. If the read `decodes`, no scan can check the conditions on the key and the value.
+    pub(super) fn compile(&mut self, span: TimeSpan, decodes: bool) -> Result<(), Failure> {
+        let mut filter = self.pattern()?;
         let binary_key = self.key_hex.take().map(Vec::from);
-        self.filter.key = self.key.take().map(OsString::into_vec).or(binary_key);
-        self.filter.headers = mem::take(&mut self.header);
-        let Some(text) = self.grep.take() else {
+        filter.key = self.key.take().map(OsString::into_vec).or(binary_key);
+        if decodes {
+            self.decoded = mem::take(&mut filter).if_any();
+        }
+        filter.headers = mem::take(&mut self.header);
+        filter.span = span;
+        self.stored = filter.if_any();
+        Ok(())
+    }
+
+    /// The condition of `--grep`. `-i` and `-F` become part of the pattern, so that any server understands them.
+    fn pattern(&self) -> Result<RecordFilter, Failure> {
+        let Some(text) = &self.grep else {
             if self.invert_match {
                 return Err(Failure::usage("--invert-match needs --grep").hint("add --grep TEXT"));
             }
             return match self.ignore_case || self.fixed_strings {
                 true => Err(Failure::usage("-i and -F need --grep").hint("add --grep TEXT")),
-                false => Ok(()),
+                false => Ok(RecordFilter::default()),
             };
         };
-        let pattern = if self.fixed_strings { regex::escape(&text) } else { text };
+        let pattern = if self.fixed_strings { regex::escape(text) } else { text.clone() };
         let flags = if self.ignore_case { "(?i)" } else { "" };
         let add = if self.invert_match { RecordFilter::inverted_grep } else { RecordFilter::grep };
-        self.filter = add(self.filter.clone(), &format!("{flags}{pattern}")).map_err(|error| {
+        add(RecordFilter::default(), &format!("{flags}{pattern}")).map_err(|error| {
             let failure = Failure::usage(format!("invalid value for --grep: {error}"));
             if self.fixed_strings {
                 failure
             } else {
                 failure.hint("-F searches for the text as it is")
             }
-        })?;
-        Ok(())
+        })
     }
 
-    /// Adds the condition on a record's own time.
-    pub(super) const fn set_span(&mut self, span: TimeSpan) {
-        self.filter.span = span;
+    /// The conditions on a record as it is stored, which a scan checks.
+    pub(super) const fn stored(&self) -> Option<&RecordFilter> {
+        self.stored.as_ref()
     }
 
-    /// Removes the conditions on the key and the value, and returns them. Those on headers and the time stay.
-    #[cfg(feature = "program")]
-    pub(super) fn take_key_and_pattern(&mut self) -> Option<RecordFilter> {
-        let mut taken = mem::take(&mut self.filter);
-        self.filter.headers = mem::take(&mut taken.headers);
-        self.filter.span = mem::take(&mut taken.span);
-        taken.if_any()
+    /// The conditions on the decoded key and value.
+    pub(super) const fn decoded(&self) -> Option<&RecordFilter> {
+        self.decoded.as_ref()
     }
 
-    /// `None` without a filter.
-    pub(super) fn to_filter(&self) -> Option<RecordFilter> {
-        self.filter.clone().if_any()
+    /// Only the condition on the time, which also limits the context of a match.
+    pub(super) fn span(&self) -> Option<RecordFilter> {
+        RecordFilter { span: self.stored()?.span, ..RecordFilter::default() }.if_any()
+    }
+
+    /// Whether there is any condition.
+    pub(super) const fn is_search(&self) -> bool {
+        self.stored.is_some() || self.decoded.is_some()
+    }
+
+    /// `None` without `-A`, `-B` and `-C`. As for grep, the first two override the third.
+    pub(super) fn context(&self) -> Option<ContextSize> {
+        self.after_context.or(self.before_context).or(self.context)?;
+        let size = |own: Option<u64>| own.or(self.context).unwrap_or(0);
+        Some(ContextSize { n_before: size(self.before_context), n_after: size(self.after_context) })
     }
 }

@@ -1,4 +1,4 @@
-//! Notes on why a read shows nothing, or too little: the records are in a topic, or a search needs `--decode`.
+//! Notes on why a read of the default log shows nothing: the records are in a topic.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,11 +6,8 @@ use std::thread;
 use std::time::Duration;
 
 use super::args::ReadArgs;
-use super::decoding;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
-use crate::log::LogName;
-use crate::records::filter::RecordFilter;
 
 /// How long `--follow` waits for a first record before the notes are due.
 const FOLLOW_DELAY: Duration = Duration::from_secs(1);
@@ -19,13 +16,8 @@ const FOLLOW_DELAY: Duration = Duration::from_secs(1);
 pub(super) struct Hints {
     context: Context,
     server: ServerArgs,
-    topic: Option<LogName>,
-    /// The filter, if it sees the stored bytes.
-    undecoded_filter: Option<RecordFilter>,
     is_search: bool,
     has_written: Arc<AtomicBool>,
-    /// A command gets its records through a pipe of its own, which `has_written` doesn't see.
-    has_command: bool,
 }
 
 impl Hints {
@@ -35,17 +27,15 @@ impl Hints {
         context: &Context,
         has_written: Arc<AtomicBool>,
     ) -> Option<Hints> {
-        if context.quiet || args.count == Some(0) {
+        // A command gets its records through a pipe of its own, which `has_written` doesn't see.
+        if context.quiet || args.count == Some(0) || args.merges() || !args.command.is_empty() {
             return None;
         }
         let hints = Hints {
             context: context.clone(),
             server: args.server.clone(),
-            topic: args.topic.clone(),
-            undecoded_filter: if args.decoder.is_none() { args.filter.to_filter() } else { None },
-            is_search: args.filter.to_filter().is_some() || args.filters_decoded(),
+            is_search: args.filter.is_search(),
             has_written,
-            has_command: !args.command.is_empty(),
         };
         if !args.follow {
             return Some(hints);
@@ -59,20 +49,12 @@ impl Hints {
     }
 
     pub(super) fn give(self) {
-        let is_empty = !self.has_command && !self.has_written.load(Ordering::Relaxed);
-        if !is_empty && self.undecoded_filter.is_none() {
+        if self.has_written.load(Ordering::Relaxed) {
             return;
         }
         let Ok(target) = self.server.target(&self.context.root) else { return };
-        if is_empty && self.topic.is_none() {
-            let has_noted = target.note_other_topics("read", &self.context);
-            if self.is_search && !has_noted {
-                target.note_left_out("--topic searches one of them", &self.context);
-            }
-        }
-        // Matches prove nothing: the stored bytes may have the text in only some of the records that have it as JSON.
-        if let Some(filter) = &self.undecoded_filter {
-            decoding::suggest(&target, self.topic.as_ref(), filter, &self.context);
+        if !target.note_other_topics("read", &self.context) && self.is_search {
+            target.note_left_out("--topic searches one of them", &self.context);
         }
     }
 }

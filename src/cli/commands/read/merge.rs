@@ -1,20 +1,22 @@
-//! Merges the records of a topic's logs by time, in bounded memory. Within a log, times never go back.
+//! Merges the records of several logs by time, in bounded memory. Within a log, times never go back.
 //!
 //! Each partition has a buffer with its share of a budget, which holds records as they are to be printed. A record that
 //! exceeds the share is alone in its buffer. While memory is short, only its time is kept, and it is read again later.
+//! A read with context keeps all that it has read.
 
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, VecDeque};
+use std::collections::BinaryHeap;
 use std::io;
 use std::ops::Range;
 
-use super::printer::{DISCARDED, missing_note};
-use crate::cli::reporting::context::Context;
+use super::buffer::{Buffer, Buffered, Surroundings};
+use super::filter_args::Verdict;
+use super::renderer::Renderer;
+use super::source::Source;
+use super::tail;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::held_back::note_stop;
-use crate::cli::system::stop::Stop;
-use crate::cli::target::{Gap, ScanRequest, Target};
-use crate::log::{LogEntry, Offset, RecordRef};
+use crate::cli::target::ScanRequest;
+use crate::log::{LogEntry, Offset, ReadStop, RecordRef};
 use crate::records::filter::RecordFilter;
 
 /// The bytes that the buffers share, and the bounds of one share.
@@ -29,16 +31,26 @@ const MAX_HELD_BYTES: usize = 32 << 20;
 const FIRST_STEP: u64 = 64;
 const MAX_STEP_GROWTH: u64 = 8;
 
-/// Appends a record of a partition to a buffer, as it is to be printed. Returns `false` to leave it out.
-pub(super) type Render<'a> = &'a dyn Fn(&RecordRef<'_>, u32, &mut Vec<u8>) -> Result<bool, Failure>;
+/// A read with context has to get every record. After so many offsets without a match, it searches for the next one.
+const QUIET_OFFSETS: u64 = 8192;
 
-/// One log of the topic.
+/// One of the logs that are read.
 pub(super) struct Partition {
     pub(super) log: LogEntry,
-    /// The offsets behind the buffer that are still to be read.
+    pub(super) renderer: Renderer,
+    /// The offsets behind the buffer that can be read now.
     pub(super) unread: Range<Offset>,
+    /// The offset at which the read ends, even with `--follow`.
+    pub(super) limit: Option<Offset>,
+    /// Why the log can't be read up to its end.
+    pub(super) stop: Option<ReadStop>,
     /// For `--follow`: the tag of the record before the end of `unread`, if that is known.
     pub(super) last_tag: Option<u64>,
+    /// The first offset that was searched, and not yet checked for encoded records.
+    pub(super) searched_from: Offset,
+    pub(super) surroundings: Option<Surroundings>,
+    /// How many records of context are still to be printed after the last match.
+    pub(super) n_owed: u64,
     /// The offsets that the next scan asks for. A server sends all that it is asked for, so they should fit the buffer.
     step: u64,
     /// The gaps before this offset were reported.
@@ -46,38 +58,41 @@ pub(super) struct Partition {
     buffer: Buffer,
 }
 
-#[derive(Default)]
-struct Buffer {
-    records: VecDeque<Buffered>,
-    text: Vec<u8>,
-}
-
-struct Buffered {
-    timestamp_us: Option<u64>,
-    offset: Offset,
-    /// The record's place in the buffer's text.
-    text: Range<usize>,
-}
-
 /// The source of a merge, and what it selects.
 pub(super) struct Merge<'a> {
-    pub(super) target: &'a Target,
-    pub(super) context: &'a Context,
-    pub(super) stop: &'a Stop,
-    pub(super) render: Render<'a>,
-    pub(super) filter: Option<RecordFilter>,
-    /// Older records are left out. In Unix microseconds.
-    pub(super) start_time_us: Option<u64>,
-    pub(super) skips_corrupt: bool,
-    /// Whether a damaged record was skipped.
-    pub(super) has_skipped: bool,
+    pub(super) source: &'a Source<'a>,
+    /// Whether the caller only needs the order of all records. They then have no text, and damage is skipped silently.
+    pub(super) only_orders: bool,
 }
 
 impl Partition {
-    pub(super) fn new(log: LogEntry, unread: Range<Offset>) -> Partition {
-        let reported_before = unread.start;
-        let buffer = Buffer::default();
-        Partition { log, unread, last_tag: None, step: FIRST_STEP, reported_before, buffer }
+    pub(super) fn new(source: &Source<'_>, log: LogEntry, unread: Range<Offset>) -> Partition {
+        Partition {
+            renderer: source.renderer(&log),
+            log,
+            limit: None,
+            stop: None,
+            last_tag: None,
+            searched_from: unread.start,
+            surroundings: source
+                .args
+                .filter
+                .context()
+                .map(|it| Surroundings::new(it, unread.start)),
+            n_owed: 0,
+            step: FIRST_STEP,
+            reported_before: unread.start,
+            buffer: Buffer::default(),
+            unread,
+        }
+    }
+
+    /// Lets the read begin at another offset.
+    pub(super) fn start_at(&mut self, offset: Offset) {
+        self.unread.start = offset;
+        self.searched_from = offset;
+        self.reported_before = offset;
+        self.buffer = Buffer::default();
     }
 
     pub(super) fn number(&self) -> u32 {
@@ -88,21 +103,29 @@ impl Partition {
     pub(super) fn position(&self) -> Offset {
         self.buffer.records.front().map_or(self.unread.start, |record| record.offset)
     }
-}
 
-impl Buffer {
-    fn n_bytes(&self) -> usize {
-        self.text.len() + self.records.len() * size_of::<Buffered>()
+    /// How far the read goes if the log has this stable offset.
+    pub(super) fn end_at(&self, stable_offset: Offset) -> Offset {
+        self.limit.map_or(stable_offset, |limit| limit.min(stable_offset))
+    }
+
+    /// Takes a reason why the log can't be read up to its end, which a scan has found.
+    pub(super) fn stop_at(&mut self, stop: ReadStop) {
+        self.stop = Some(stop);
+        if stop.offset() < self.unread.end {
+            self.unread.end = stop.offset();
+            self.last_tag = None;
+        }
     }
 }
 
 impl Merge<'_> {
     /// Calls `emit` for the unread records, the oldest first, until it returns `false`. It gets the index of the
-    /// partition, the offset and the text. Of records with the same time, that of the lower index comes first.
+    /// partition, the record and its text. Of records with the same time, that of the lower index comes first.
     pub(super) fn run(
-        &mut self,
+        &self,
         partitions: &mut [Partition],
-        mut emit: impl FnMut(usize, Offset, &[u8]) -> io::Result<bool>,
+        mut emit: impl FnMut(usize, &Buffered, &[u8]) -> io::Result<bool>,
     ) -> anyhow::Result<()> {
         let share =
             (SHARED_BYTES / partitions.len().max(1)).clamp(MIN_SHARE_BYTES, MAX_SHARE_BYTES);
@@ -116,10 +139,14 @@ impl Merge<'_> {
             let partition = &mut partitions[index];
             held_bytes -= partition.buffer.n_bytes();
             self.fill(partition, share)?;
-            if let Some(record) = partition.buffer.records.pop_front()
-                && !emit(index, record.offset, &partition.buffer.text[record.text])?
-            {
-                break;
+            // All entries of one record leave the buffer together, since a buffer that is dropped is read again.
+            while let Some(record) = partition.buffer.records.pop_front() {
+                if !emit(index, &record, &partition.buffer.text[record.text.clone()])? {
+                    return Ok(());
+                }
+                if partition.position() != record.offset {
+                    break;
+                }
             }
             let time = self.peek(partition, share, &mut held_bytes)?;
             heads.extend(time.map(|time| Reverse((time, index))));
@@ -129,67 +156,97 @@ impl Merge<'_> {
 
     /// The time of a partition's next record, if there is one. Adds the buffer to `held_bytes`, or drops it.
     fn peek(
-        &mut self,
+        &self,
         partition: &mut Partition,
         share: usize,
         held_bytes: &mut usize,
     ) -> Result<Option<u64>, Failure> {
         self.fill(partition, share)?;
-        let Some(first) = partition.buffer.records.front() else { return Ok(None) };
-        let time = first.timestamp_us.unwrap_or(0);
+        let Some(&Buffered { time_us, offset, .. }) = partition.buffer.records.front() else {
+            return Ok(None);
+        };
         let n_bytes = partition.buffer.n_bytes();
-        if n_bytes > share && *held_bytes + n_bytes > MAX_HELD_BYTES {
-            partition.unread.start = first.offset;
+        let is_short = n_bytes > share && *held_bytes + n_bytes > MAX_HELD_BYTES;
+        if is_short && partition.surroundings.is_none() {
+            partition.unread.start = offset;
             partition.buffer = Buffer::default();
         }
         *held_bytes += partition.buffer.n_bytes();
-        Ok(Some(time))
+        Ok(Some(time_us))
     }
 
     /// Scans until the buffer has a record, or the partition has no more.
-    fn fill(&mut self, partition: &mut Partition, share: usize) -> Result<(), Failure> {
+    fn fill(&self, partition: &mut Partition, share: usize) -> Result<(), Failure> {
         while partition.buffer.records.is_empty() {
             partition.buffer = Buffer::default();
+            self.skip_to_next_match(partition)?;
             if partition.unread.is_empty() {
                 break;
             }
-            self.stop.check()?;
-            self.scan(partition, share).map_err(|failure| self.in_log(&partition.log, failure))?;
+            self.scan(partition, share)?;
         }
         Ok(())
     }
 
-    fn scan(&mut self, partition: &mut Partition, share: usize) -> Result<(), Failure> {
-        let Partition { log, unread, step, buffer, .. } = partition;
+    /// With context: passes a long stretch without a match at the speed of a search. The record before the next match's
+    /// context is read, too, so that the surroundings see that something is left out.
+    fn skip_to_next_match(&self, partition: &mut Partition) -> Result<(), Failure> {
+        let Partition { log, unread, surroundings: Some(surroundings), .. } = partition else {
+            return Ok(());
+        };
+        let is_quiet = unread.start.since(surroundings.quiet_from) >= QUIET_OFFSETS;
+        if self.only_orders
+            || !is_quiet
+            || surroundings.is_after_match()
+            || unread.start >= unread.end
+        {
+            return Ok(());
+        }
+
+        let filters = &self.source.args.filter;
+        let filter = filters.stored();
+        let request =
+            ScanRequest { offsets: unread.clone(), filter, skips_corrupt: true, max_bytes: 1 };
+        let scanned = self.source.scan(log, &request, &mut |_| false)?;
+        // The scan that follows has to report a gap.
+        let next = scanned.gaps.iter().map(|gap| gap.offsets.start).fold(scanned.next, Offset::min);
+        let n_records = filters.context().map_or(0, |size| size.n_before).saturating_add(1);
+        let passed = unread.start..next.max(unread.start);
+        surroundings.quiet_from = passed.end;
+        unread.start = tail::start_of_last(self.source, log, passed, n_records)?;
+        Ok(())
+    }
+
+    fn scan(&self, partition: &mut Partition, share: usize) -> Result<(), Failure> {
+        let Partition { log, renderer, unread, surroundings, step, buffer, .. } = partition;
+        let args = self.source.args;
+        let span = args.filter.span();
+        let (filter, n_offsets) = match surroundings {
+            _ if self.only_orders => (None, *step),
+            Some(_) => (span.as_ref(), QUIET_OFFSETS.min(*step)),
+            None => (args.filter.stored(), *step),
+        };
         let request = ScanRequest {
-            offsets: unread.start..unread.start.plus(unread.end.since(unread.start).min(*step)),
-            filter: self.filter.as_ref(),
-            skips_corrupt: self.skips_corrupt,
+            offsets: unread.start..unread.start.plus(n_offsets).min(unread.end),
+            filter,
+            skips_corrupt: args.skip_corrupt || self.only_orders,
             max_bytes: share as u32,
         };
 
-        let number = log.name.partition_number();
-        let mut rendered = Ok(true);
-        let scanned = self.target.scan(log, &request, &mut |record| {
-            let &RecordRef { timestamp_us, offset, .. } = record;
-            if timestamp_us < self.start_time_us {
-                return true;
-            }
-            let start = buffer.text.len();
-            rendered = (self.render)(record, number, &mut buffer.text);
-            if !matches!(rendered, Ok(true)) {
-                return rendered.is_ok();
-            }
-            let text = start..buffer.text.len();
-            buffer.records.push_back(Buffered { timestamp_us, offset, text });
-            let fits = buffer.n_bytes() <= share || buffer.records.len() == 1;
-            if !fits {
-                buffer.records.pop_back();
-                buffer.text.truncate(start);
-            }
-            fits
+        let mut text = Vec::new();
+        let mut taken = Ok(true);
+        let scanned = self.source.scan(log, &request, &mut |record| {
+            taken = match surroundings.as_mut() {
+                _ if self.only_orders => add(record, None, buffer, share),
+                None => add(record, Some(&*renderer), buffer, share),
+                Some(_) if buffer.n_bytes() > share => Ok(false),
+                Some(surroundings) => judge(record, renderer, args.filter.stored(), &mut text)
+                    .map(|verdict| surroundings.add(record, verdict, &mut text, buffer))
+                    .map(|()| true),
+            };
+            matches!(taken, Ok(true))
         })?;
-        rendered?;
+        taken.map_err(|failure| self.source.in_log(log, failure))?;
         buffer.text.shrink_to_fit();
         buffer.records.shrink_to_fit();
 
@@ -200,43 +257,72 @@ impl Merge<'_> {
         *step = n_fitting.clamp(1, n_scanned.saturating_mul(MAX_STEP_GROWTH));
 
         unread.start = scanned.next;
-        if scanned.stop.is_some() {
-            note_stop(self.context, &log.name, scanned.stop);
-            unread.end = scanned.next;
-            partition.last_tag = None;
+        if let Some(stop) = scanned.stop {
+            partition.stop_at(stop);
         }
-        self.report(partition, scanned.gaps);
-        Ok(())
-    }
-
-    /// Reports the gaps that a partition has just passed.
-    fn report(&mut self, partition: &mut Partition, gaps: Vec<Gap>) {
-        for Gap { offsets, damage } in gaps {
-            let why = damage.as_ref().map_or(DISCARDED.to_owned(), |it| format!("skipped: {it}"));
-            let first = offsets.start.max(partition.reported_before);
-            let end = offsets.end.min(partition.unread.start);
-            if let Some(note) = missing_note(first, end.max(first), &why) {
-                self.has_skipped |= damage.is_some();
-                self.context.note(&format!("{}: {note}", partition.log.name));
+        if !self.only_orders {
+            let unreported = partition.reported_before..scanned.next;
+            for gap in scanned.gaps {
+                self.source.report(&partition.log, gap, &unreported, "");
             }
         }
-        partition.reported_before = partition.reported_before.max(partition.unread.start);
+        partition.reported_before = partition.reported_before.max(scanned.next);
+        Ok(())
     }
+}
 
-    /// Names the log in a failure, and in the commands of its hint.
-    pub(super) fn in_log(&self, log: &LogEntry, mut failure: Failure) -> Failure {
-        failure.message = format!("{}: {}", log.name, failure.message);
-        self.context.of_log(&log.name).complete_hint(failure).field("log", log.name.as_str())
+/// Adds a record to a buffer, without text if there is no renderer. Returns `false` if it exceeds the share.
+fn add(
+    record: &RecordRef<'_>,
+    renderer: Option<&Renderer>,
+    buffer: &mut Buffer,
+    share: usize,
+) -> Result<bool, Failure> {
+    let n_records = buffer.records.len();
+    let start = buffer.text.len();
+    let verdict = renderer.map_or(Ok(Verdict::MATCH), |it| it.render(record, &mut buffer.text))?;
+    buffer.add(record, verdict, start);
+    let fits = buffer.n_bytes() <= share || n_records == 0;
+    if !fits {
+        buffer.records.truncate(n_records);
+        buffer.text.truncate(start);
     }
+    Ok(fits)
+}
+
+/// Renders a record that no scan has filtered into `text`, and decides whether it is a match.
+fn judge(
+    record: &RecordRef<'_>,
+    renderer: &Renderer,
+    filter: Option<&RecordFilter>,
+    text: &mut Vec<u8>,
+) -> Result<Verdict, Failure> {
+    text.clear();
+    let verdict = renderer.render(record, text)?;
+    Ok(if filter.is_none_or(|it| it.matches(record)) { verdict } else { Verdict::default() })
 }
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
+    use super::super::args::ReadArgs;
     use super::*;
+    use crate::cli::reporting::context::Context;
+    use crate::cli::system::stop::Stop;
+    use crate::cli::target::Target;
     use crate::log::{Append, LogConfig, LogName, LogSet, LogSettings, NewRecord};
 
-    /// Each record is printed this large, so that only two fit into memory.
-    const TEXT_BYTES: usize = MAX_HELD_BYTES / 5 * 2;
+    /// Each value is printed so often that only two records fit into memory.
+    const N_COPIES: usize = 200;
+    const VALUE_BYTES: usize = MAX_HELD_BYTES / 5 * 2 / N_COPIES;
+    const TEXT_BYTES: usize = N_COPIES * VALUE_BYTES + 1;
+
+    #[derive(Parser)]
+    struct Read {
+        #[command(flatten)]
+        args: ReadArgs,
+    }
 
     #[test]
     fn large_records_are_dropped_from_memory_and_read_again() {
@@ -244,36 +330,23 @@ mod tests {
         let set = LogSet::open(dir.path(), LogConfig::default()).expect("opened");
         let names = ["t", "t~1", "t~2", "t~3"].map(|name| LogName::new(name).expect("a name"));
         // The oldest records are in the last partitions, whose buffers are dropped first.
-        for (name, values) in names.iter().rev().zip([b"ab", b"cd", b"ef", b"gh"]) {
+        for (name, letters) in names.iter().rev().zip([b"ab", b"cd", b"ef", b"gh"]) {
             set.create(name, LogSettings::default()).expect("created");
             let log = set.get(name).expect("opened");
-            let records = Vec::from_iter(values.chunks(1).map(NewRecord::new));
+            let values = letters.map(|letter| vec![letter; VALUE_BYTES]);
+            let records = Vec::from_iter(values.iter().map(|value| NewRecord::new(value)));
             log.append(&Append::new(&records)).expect("appended");
         }
+        let args = Read::parse_from(["read", "--format", &"%v".repeat(N_COPIES)]).args;
+        let context = Context::default();
+        let target = Target::directory(dir.path());
+        let source = Source::new(&args, &context, target, Stop::default(), Vec::new());
         let catalog = set.list().expect("a catalog");
         let partitions = || {
             let logs = names.iter().map(|name| catalog.get(name).expect("a log").clone());
-            Vec::from_iter(logs.map(|log| Partition::new(log, Offset(0)..Offset(2))))
+            Vec::from_iter(logs.map(|log| Partition::new(&source, log, Offset(0)..Offset(2))))
         };
-        let context = Context {
-            dir: dir.path().to_owned(),
-            root: dir.path().to_owned(),
-            quiet: true,
-            ..Context::default()
-        };
-        let mut merge = Merge {
-            target: &Target::directory(dir.path()),
-            context: &context,
-            stop: &Stop::default(),
-            render: &|record, _, text| {
-                text.extend(record.value.repeat(TEXT_BYTES));
-                Ok(true)
-            },
-            filter: None,
-            start_time_us: None,
-            skips_corrupt: false,
-            has_skipped: false,
-        };
+        let merge = Merge { source: &source, only_orders: false };
 
         let mut stopped = partitions();
         merge.run(&mut stopped, |_, _, _| Ok(false)).expect("merged");
@@ -281,11 +354,11 @@ mod tests {
         assert!(held_bytes <= MAX_HELD_BYTES + TEXT_BYTES, "{held_bytes} bytes are held");
 
         let mut printed = Vec::new();
-        let emit = |_, _, text: &[u8]| {
+        let merged = merge.run(&mut partitions(), |_, _, text| {
             printed.push((text[0], text.len()));
             Ok(true)
-        };
-        merge.run(&mut partitions(), emit).expect("merged");
-        assert_eq!(printed, b"abcdefgh".map(|value| (value, TEXT_BYTES)));
+        });
+        merged.expect("merged");
+        assert_eq!(printed, b"abcdefgh".map(|letter| (letter, TEXT_BYTES)));
     }
 }

@@ -2,12 +2,11 @@
 
 use clap::Args;
 
-use super::filter_args::FilterArgs;
+use super::filter_args::{FilterArgs, Verdict};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::target::Target;
-use crate::log::{LogName, RecordRef};
+use crate::log::{LogEntry, LogName, RecordRef};
 use crate::records::filter::RecordFilter;
 use crate::text::format::RecordFormat;
 
@@ -15,17 +14,30 @@ use crate::text::format::RecordFormat;
 pub(super) struct DecodeArgs {}
 
 /// There is none.
-#[derive(Debug)]
 pub(super) enum Decoder {}
 
-/// This build has no `--decode` to suggest.
-pub(super) fn suggest(_: &Target, _: Option<&LogName>, _: &RecordFilter, _: &Context) {}
+/// This build can't read schemas, so it knows no encoded records.
+pub(super) enum EncodedRecords {}
 
 impl DecodeArgs {
+    pub(super) const fn is_wanted(&self) -> bool {
+        false
+    }
+
+    pub(super) fn encoded_records(
+        &self,
+        _: &FilterArgs,
+        _: &ServerArgs,
+        _: &Context,
+        _: &LogName,
+    ) -> Result<Option<EncodedRecords>, Failure> {
+        Ok(None)
+    }
+
     pub(super) fn decoder(
         &self,
         _: &LogName,
-        _: &mut FilterArgs,
+        _: &FilterArgs,
         _: &ServerArgs,
         _: bool,
         _: &Context,
@@ -42,19 +54,33 @@ impl Decoder {
         _: Option<u32>,
         _: u8,
         _: &mut Vec<u8>,
-    ) -> Result<bool, Failure> {
+    ) -> Result<Verdict, Failure> {
         match *self {}
     }
 
-    pub(super) fn is_match(&self, _: &RecordRef<'_>) -> Result<Option<bool>, Failure> {
+    pub(super) fn judge(&self, _: &RecordRef<'_>) -> Result<Verdict, Failure> {
         match *self {}
     }
 
-    pub(super) fn has_filter(&self) -> bool {
+    pub(super) fn name_log(&self, _: &LogName) {
         match *self {}
     }
 
     pub(super) fn finish(&self) {
+        match *self {}
+    }
+}
+
+impl EncodedRecords {
+    pub(super) const fn has_schemas(_: &[LogEntry]) -> bool {
+        false
+    }
+
+    pub(super) fn candidates(&self) -> RecordFilter {
+        match *self {}
+    }
+
+    pub(super) fn hides_match(&mut self, _: &RecordRef<'_>) -> bool {
         match *self {}
     }
 }

@@ -18,9 +18,9 @@ pub(super) struct RecordOutput<'a, W> {
 
 impl<'a, W: Write> RecordOutput<'a, W> {
     /// `out` has to lead to standard output.
-    pub(super) fn new(out: &'a mut W, format: Option<&RecordFormat>, delimiter: u8) -> Self {
-        let allows_colors = format.unwrap_or(&RecordFormat::Value).ends_in_line_feed(delimiter);
-        let escapes = format != Some(&RecordFormat::Raw) && io::stdout().is_terminal();
+    pub(super) fn new(out: &'a mut W, format: &RecordFormat, delimiter: u8) -> Self {
+        let allows_colors = format.ends_in_line_feed(delimiter);
+        let escapes = *format != RecordFormat::Raw && io::stdout().is_terminal();
         RecordOutput {
             out,
             terminal: escapes.then_some(TerminalText::new(allows_colors)),

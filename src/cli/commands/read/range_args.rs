@@ -24,7 +24,7 @@ pub(super) struct RangeArgs {
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = since)]
     since: Option<TimeLimit>,
 
-    /// Only records before this time; after --since, a time of day is the first that follows
+    /// Only records before this time; a time of day is the first that follows --since, or with --follow the next one
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = until)]
     until: Option<TimeLimit>,
 
@@ -84,6 +84,7 @@ impl RangeArgs {
         &self,
         offset: OffsetSpec,
         has_cursor: bool,
+        follows: bool,
     ) -> Result<OffsetSpec, Failure> {
         let now_us = now_us();
         let mut spec = offset;
@@ -95,7 +96,8 @@ impl RangeArgs {
             spec = join(spec, times, "--since")?;
         }
         if let Some(until) = self.until {
-            let start_us = spec.times(now_us).first().copied();
+            // With `--follow`, a time of day that has passed would end the read at once.
+            let start_us = spec.times(now_us).first().copied().or(follows.then_some(now_us));
             let times = until.to_spec(|time| {
                 moment(time, now_us, start_us)
                     .map(|to| OffsetSpec::Times { from: None, to: Some(to) })

@@ -16,20 +16,12 @@ pub(super) fn note(args: &ReadArgs, context: &Context) {
             .note("-v means --verbose, so the matches are printed; --invert-match leaves them out");
     }
 
-    if args.chomp && args.cursor.is_some() && args.command.is_empty() {
-        typed.note_no_effect(
-            &["--batch-records"],
-            "with --chomp, unless a command is given",
-            context,
-        );
-    }
-
     if matches!(&args.format, Some(RecordFormat::Template(it)) if it.has_size_without_value()) {
         context.note("%s prints the size of the value, unlike in kcat; %v prints the value itself");
     }
     match &args.format {
         Some(RecordFormat::Raw | RecordFormat::Hex | RecordFormat::Base64)
-            if !args.filters_decoded() =>
+            if args.filter.decoded().is_none() =>
         {
             typed.note_no_effect(
                 &DECODING_FLAGS,

@@ -1,4 +1,5 @@
-//! The flags of `read --decode`. Each of the others implies `--decode`, so they have no environment variables.
+//! The flags of `read --decode`. Each of the others, except `--no-decode`, implies `--decode`, so they have no
+//! environment variables.
 
 use std::path::PathBuf;
 
@@ -6,6 +7,7 @@ use clap::Args;
 
 use super::super::filter_args::FilterArgs;
 use super::decoder::{Decoder, Schemas};
+use super::encoded::EncodedRecords;
 use super::notes::Notes;
 use super::registry::RegistrySchemas;
 use super::schema_file;
@@ -19,14 +21,20 @@ use crate::decoding::{DEFAULT_TOPIC, Style, Subjects};
 use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::log::LogName;
+use crate::text::decoded_record::needs_decoded_key;
 
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Avro, Protobuf and JSON Schema")]
 pub(in crate::cli::commands::read) struct DecodeArgs {
-    /// Show and search keys and values as JSON, or as bytes with a note if they can't be decoded; the other flags of
-    /// this section imply it
+    /// Show and search keys and values as JSON, or as bytes with a note if they can't be decoded; the flags for
+    /// schemas and for the JSON imply it
     #[arg(long)]
     decode: bool,
+
+    /// Search the stored bytes; otherwise a search that meets Avro or Protobuf without --decode exits with 1
+    #[arg(long, conflicts_with_all = ["decode", "print_defaults", "debezium_types"])]
+    #[arg(conflicts_with_all = ["schemas_topic", "schema_registry", "schema"])]
+    no_decode: bool,
 
     /// Also print Protobuf's fields that have their default, such as 0 and false
     // A search sees them even without this flag. An optional field that isn't set is always left out.
@@ -78,19 +86,42 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
 }
 
 impl DecodeArgs {
-    /// A decoder for the records of `log`, if one is wanted. It takes over the conditions on keys and values.
+    /// Whether records are decoded. `--no-decode` overrides the configuration file.
+    pub(in crate::cli::commands::read) const fn is_wanted(&self) -> bool {
+        let names_schemas = self.schemas_topic.is_some()
+            || self.schema_registry.is_some()
+            || !self.schema.is_empty();
+        !self.no_decode
+            && (self.decode || self.print_defaults || self.debezium_types || names_schemas)
+    }
+
+    /// What finds the records of `log` that a search can't see into, unless it decodes them or asks for their bytes.
+    pub(in crate::cli::commands::read) fn encoded_records(
+        &self,
+        filter: &FilterArgs,
+        server: &ServerArgs,
+        context: &Context,
+        log: &LogName,
+    ) -> Result<Option<EncodedRecords>, Failure> {
+        let Some(filter) = filter.stored() else { return Ok(None) };
+        if self.no_decode || !(filter.has_pattern() || needs_decoded_key(filter)) {
+            return Ok(None);
+        }
+        let subjects = Subjects::of_topic(log.topic(), true);
+        let schemas = TopicSchemas::new(self.topic(server, true, context)?, subjects);
+        Ok(Some(EncodedRecords { schemas, filter: filter.clone() }))
+    }
+
+    /// A decoder for the records of `log`, if one is wanted.
     pub(in crate::cli::commands::read) fn decoder(
         &self,
         log: &LogName,
-        filter: &mut FilterArgs,
+        filter: &FilterArgs,
         server: &ServerArgs,
         skips_corrupt: bool,
         context: &Context,
     ) -> Result<Option<Decoder>, Failure> {
-        let names_schemas = self.schemas_topic.is_some()
-            || self.schema_registry.is_some()
-            || !self.schema.is_empty();
-        if !(self.decode || self.print_defaults || self.debezium_types || names_schemas) {
+        if !self.is_wanted() {
             return Ok(None);
         }
 
@@ -111,7 +142,6 @@ impl DecodeArgs {
             context.note(note);
         }
 
-        let filter = filter.take_key_and_pattern();
         Ok(Some(Decoder {
             schemas: Mutex::new(schemas),
             file,
@@ -119,9 +149,10 @@ impl DecodeArgs {
             style: Style {
                 prints_defaults: self.print_defaults,
                 has_debezium_types: self.debezium_types,
-                is_searched: filter.is_some(),
+                is_searched: filter.decoded().is_some(),
             },
-            filter,
+            filter: filter.decoded().cloned(),
+            prints_context: filter.context().is_some(),
             notes: Mutex::new(Notes::new(context)),
         }))
     }

@@ -1,14 +1,13 @@
 //! Turns a record into the text that `read --decode` prints.
 
-use std::fmt;
-
+use super::super::filter_args::Verdict;
 use super::notes::Notes;
 use super::registry::RegistrySchemas;
 use super::topic::TopicSchemas;
 use crate::cli::reporting::failure::Failure;
 use crate::decoding::{DecodeError, Decoded, FileSchema, Part, Side, Style};
 use crate::locks::Mutex;
-use crate::log::RecordRef;
+use crate::log::{LogName, RecordRef};
 use crate::records::filter::RecordFilter;
 use crate::text::decoded_record::{DecodedRecord, framed, is_value_null};
 use crate::text::format::RecordFormat;
@@ -28,17 +27,13 @@ pub(in crate::cli::commands::read) struct Decoder {
     pub(super) style: Style,
     /// The conditions on keys and values, which no scan can check.
     pub(super) filter: Option<RecordFilter>,
+    /// Whether a record that doesn't match may still be printed.
+    pub(super) prints_context: bool,
     pub(super) notes: Mutex<Notes>,
 }
 
-impl fmt::Debug for Decoder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Decoder")
-    }
-}
-
 impl Decoder {
-    /// Appends a record to `text` as it is to be printed. Returns `false` if it doesn't match the filter.
+    /// Appends a record to `text` as it is to be printed, unless it can be neither a match nor context.
     pub(in crate::cli::commands::read) fn render(
         &self,
         record: &RecordRef<'_>,
@@ -46,36 +41,42 @@ impl Decoder {
         partition: Option<u32>,
         delimiter: u8,
         text: &mut Vec<u8>,
-    ) -> Result<bool, Failure> {
+    ) -> Result<Verdict, Failure> {
         let decoded = Decoded { key: self.by_id(record, Side::Key)?, value: self.value(record)? };
         let record = DecodedRecord { stored: *record, decoded: &decoded };
         // A search notes these records, too, since their JSON might have matched.
         if decoded.key.error().is_some() || decoded.value.error().is_some() {
-            self.notes.lock().add(&record, partition, self.filter.as_ref());
+            self.notes.lock().add(&record, partition);
         }
         for (side, part) in [(Side::Key, &decoded.key), (Side::Value, &decoded.value)] {
             for caveat in part.caveats() {
                 self.notes.lock().add_caveat(caveat, side, record.stored.offset, partition);
             }
         }
-        let is_match = self.filter.as_ref().is_none_or(|filter| record.matches(filter));
-        if is_match {
+        let verdict = self.verdict(&record);
+        if verdict.is_match || self.prints_context {
             record.write(format, partition, delimiter, text);
         }
-        Ok(is_match)
+        Ok(verdict)
     }
 
-    /// Whether [`Decoder::render`] would print a record, without its notes. `None` if it wouldn't, but has seen only
-    /// bytes where the filter needs JSON.
-    pub(in crate::cli::commands::read) fn is_match(
+    /// The verdict of [`Decoder::render`], without its text and its notes.
+    pub(in crate::cli::commands::read) fn judge(
         &self,
         record: &RecordRef<'_>,
-    ) -> Result<Option<bool>, Failure> {
-        let Some(filter) = &self.filter else { return Ok(Some(true)) };
+    ) -> Result<Verdict, Failure> {
+        if self.filter.is_none() {
+            return Ok(Verdict::MATCH);
+        }
         let decoded = Decoded { key: self.by_id(record, Side::Key)?, value: self.value(record)? };
-        let record = DecodedRecord { stored: *record, decoded: &decoded };
-        let is_match = record.matches(filter);
-        Ok((is_match || !record.is_undecoded_for(filter)).then_some(is_match))
+        Ok(self.verdict(&DecodedRecord { stored: *record, decoded: &decoded }))
+    }
+
+    fn verdict(&self, record: &DecodedRecord<'_>) -> Verdict {
+        self.filter.as_ref().map_or(Verdict::MATCH, |filter| Verdict {
+            is_match: record.matches(filter),
+            is_undecoded: record.is_undecoded_for(filter),
+        })
     }
 
     fn by_id(&self, record: &RecordRef<'_>, side: Side) -> Result<Part, Failure> {
@@ -116,9 +117,9 @@ impl Decoder {
         Ok(Part::with_file(record.value, file, by_id, self.style))
     }
 
-    /// Whether [`Decoder::render`] may leave records out.
-    pub(in crate::cli::commands::read) const fn has_filter(&self) -> bool {
-        self.filter.is_some()
+    /// Lets the notes name the decoder's log, since the command has several.
+    pub(in crate::cli::commands::read) fn name_log(&self, log: &LogName) {
+        self.notes.lock().log = Some(log.clone());
     }
 
     /// Ends the command's notes.

@@ -6,8 +6,7 @@ use std::collections::{HashMap, HashSet};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::counted;
 use crate::decoding::{Caveat, DecodeError, Part, Side};
-use crate::log::Offset;
-use crate::records::filter::RecordFilter;
+use crate::log::{LogName, Offset};
 use crate::text::decoded_record::DecodedRecord;
 
 /// With the wrong schema, every record of a topic is broken.
@@ -15,6 +14,8 @@ const MAX_NOTES: u64 = 100;
 
 pub(super) struct Notes {
     context: Context,
+    /// The log of the records, if the command has several.
+    pub(super) log: Option<LogName>,
     /// The last record of each partition that wasn't decoded. A merge may read a record twice.
     last_failed: HashMap<Option<u32>, Offset>,
     /// The causes that were noted once for many records.
@@ -22,8 +23,6 @@ pub(super) struct Notes {
     noted_caveats: HashSet<(Side, Caveat)>,
     n_notes: u64,
     n_records: u64,
-    /// The records of which a search has seen only bytes.
-    n_unsearched: u64,
     has_unnoted: bool,
 }
 
@@ -31,31 +30,25 @@ impl Notes {
     pub(super) fn new(context: &Context) -> Notes {
         Notes {
             context: context.clone(),
+            log: None,
             last_failed: HashMap::new(),
             shared_causes: HashSet::new(),
             noted_caveats: HashSet::new(),
             n_notes: 0,
             n_records: 0,
-            n_unsearched: 0,
             has_unnoted: false,
         }
     }
 
     /// Takes a record whose key or value has an error.
-    pub(super) fn add(
-        &mut self,
-        record: &DecodedRecord<'_>,
-        partition: Option<u32>,
-        filter: Option<&RecordFilter>,
-    ) {
+    pub(super) fn add(&mut self, record: &DecodedRecord<'_>, partition: Option<u32>) {
         let offset = record.stored.offset;
         if self.last_failed.get(&partition).is_some_and(|last| offset <= *last) {
             return;
         }
         self.last_failed.insert(partition, offset);
         self.n_records += 1;
-        self.n_unsearched += u64::from(filter.is_some_and(|it| record.is_undecoded_for(it)));
-        let place = place(offset, partition);
+        let place = self.place(offset, partition);
         self.note(&record.decoded.key, Side::Key, &place);
         self.note(&record.decoded.value, Side::Value, &place);
     }
@@ -70,7 +63,7 @@ impl Notes {
     ) {
         let has_room = (self.noted_caveats.len() as u64) < MAX_NOTES;
         if has_room && self.noted_caveats.insert((side, caveat.clone())) {
-            let place = place(offset, partition);
+            let place = self.place(offset, partition);
             self.context
                 .note(&format!("about the {} at {place}, and all like it: {caveat}", side.name()));
         }
@@ -112,25 +105,21 @@ impl Notes {
         }
     }
 
-    /// Gives the total after a search, and otherwise unless each record has had a note.
+    /// Gives the total, unless each record has had a note.
     pub(super) fn sum_up(&self) {
-        if self.n_unsearched > 0 {
-            self.context.note(&format!(
-                "{} couldn't be decoded, so the search may have missed matches",
-                counted(self.n_unsearched, "record")
-            ));
-        } else if self.has_unnoted {
+        if self.has_unnoted {
             self.context.note(&format!(
                 "{} couldn't be decoded; --format json has the cause for each",
                 counted(self.n_records, "record")
             ));
         }
     }
-}
 
-fn place(offset: Offset, partition: Option<u32>) -> String {
-    match partition {
-        Some(partition) => format!("offset {offset} of partition {partition}"),
-        None => format!("offset {offset}"),
+    fn place(&self, offset: Offset, partition: Option<u32>) -> String {
+        match (&self.log, partition) {
+            (Some(log), _) => format!("offset {offset} of {log}"),
+            (None, Some(partition)) => format!("offset {offset} of partition {partition}"),
+            (None, None) => format!("offset {offset}"),
+        }
     }
 }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use tokio::runtime::Runtime;
 
 use super::misses::Misses;
-use super::outside_runtime::outside_runtime;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::schema_registry::{RegistryError, SchemaRegistry};
@@ -80,7 +79,7 @@ impl RegistrySchemas {
         if !self.admit_request(framed) {
             return Ok(None);
         }
-        let is_known = outside_runtime(|| self.fetch(framed))?;
+        let is_known = self.fetch(framed)?;
         if !is_known {
             self.misses.add(framed);
         }
@@ -92,8 +91,7 @@ impl RegistrySchemas {
         let Framed { id, side, .. } = *framed;
         if !self.relations.contains_key(&(id, side)) && self.admit_request(framed) {
             let own = self.subjects.own(side);
-            let subjects =
-                outside_runtime(|| self.runtime.block_on(self.client.subjects_of(id, own)))?;
+            let subjects = self.runtime.block_on(self.client.subjects_of(id, own))?;
             let relations = subjects.iter().map(|subject| self.subjects.relation(subject, side));
             // Some registries list no subjects, or not for this user.
             let relation = relations.max().unwrap_or(Relation::Possible);

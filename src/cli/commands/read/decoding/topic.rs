@@ -5,21 +5,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::misses::Misses;
-use super::outside_runtime::outside_runtime;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{ScanRequest, Target};
-use crate::decoding::{Framed, Part, SchemaId, SchemaIndex, Style, Subjects};
+use crate::decoding::{Found, Framed, Part, SchemaId, SchemaIndex, Style, Subjects};
 use crate::error::StableCode;
 use crate::log::{LogEntry, LogId, LogName, Offset};
 
 /// How often the topic is read again for an id that it has lacked. In a running backup, schemas can arrive after their
 /// records.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The bytes that a server sends at a time.
-const CHUNK_BYTES: u32 = 1 << 20;
 
 /// The schemas that a command has got so far.
 pub(super) struct TopicSchemas {
@@ -60,15 +56,21 @@ impl TopicSchemas {
     }
 
     pub(super) fn decode(&mut self, framed: &Framed<'_>, style: Style) -> Result<Part, Failure> {
+        let found = self.find(framed)?;
+        Ok(Part::with_id(framed, found, &self.if_unknown, style))
+    }
+
+    /// The schema that a key or a value names, if the topic has it.
+    pub(super) fn find(&mut self, framed: &Framed<'_>) -> Result<Option<Found>, Failure> {
         let mut found = self.index.find(framed, &self.subjects);
         if found.is_none() && self.admit_read(framed) {
-            self.if_unknown = outside_runtime(|| self.source.load(&mut self.index))?;
+            self.if_unknown = self.source.load(&mut self.index)?;
             found = self.index.find(framed, &self.subjects);
             if found.is_none() {
                 self.misses.add(framed);
             }
         }
-        Ok(Part::with_id(framed, found, &self.if_unknown, style))
+        Ok(found)
     }
 
     fn admit_read(&mut self, framed: &Framed<'_>) -> bool {
@@ -119,8 +121,7 @@ impl TopicSource {
         }
 
         let skips_corrupt = self.skips_corrupt;
-        let mut request =
-            ScanRequest { offsets, filter: None, skips_corrupt, max_bytes: CHUNK_BYTES };
+        let mut request = ScanRequest { offsets, filter: None, skips_corrupt, max_bytes: 0 };
         while !request.offsets.is_empty() {
             let scanned = target.scan(&log, &request, &mut |record| {
                 index.apply(record.offset.0, record.key.unwrap_or_default(), record.value);

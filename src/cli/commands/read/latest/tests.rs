@@ -6,8 +6,12 @@ use std::time::Duration;
 
 use clap::Parser;
 
+use super::super::args::ReadArgs;
 use super::*;
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
+use crate::cli::system::stop::Stop;
+use crate::cli::target::Target;
 use crate::log::{
     Append, Header, Log, LogConfig, LogSet, LogSettings, NewRecord, PackOptions, PackStatus,
 };
@@ -46,15 +50,15 @@ fn live_keys(root: &Path, log: &LogName, meanwhile: &dyn Fn()) -> Result<String,
         ..Context::default()
     };
     let first = Once::new();
-    let render = |record: &RecordRef<'_>, _: u32, text: &mut Vec<u8>| {
+    let render = |record: &RecordRef<'_>, text: &mut Vec<u8>| {
         first.call_once(meanwhile);
         text.extend(record.key.unwrap());
-        Ok(true)
+        Ok(Verdict::MATCH)
     };
     let args = Read::parse_from(["read", "--latest"]).args;
-    let target = Target::directory(root);
-    let mut latest = Latest::new(&args, &context, &render);
-    latest.scan(&target, &target.logs(Some(log))?[0])?;
+    let source = Source::new(&args, &context, Target::directory(root), Stop::default(), Vec::new());
+    let mut latest = Latest::new(&source);
+    latest.scan(&source.target.logs(Some(log))?[0], &render)?;
     let mut out = Vec::new();
     latest.print(&mut out).unwrap();
     Ok(String::from_utf8(out).unwrap())

@@ -1,0 +1,336 @@
+//! The one reader of `read`. It prints the records of a log, of several logs or of a topic, from a directory or a
+//! server, and waits for more. A cursor and a group differ only in where they start, and in their commits.
+//!
+//! A single log keeps its scan open, and goes straight to the output. Several logs, and a log with context, go through
+//! the merge, and are polled.
+
+use std::io::Write;
+use std::slice;
+use std::time::Duration;
+
+use super::buffer::Role;
+use super::decoding::EncodedRecords;
+use super::latest::Latest;
+use super::merge::{Merge, Partition};
+use super::printer::{Printer, Written};
+use super::source::{Place, Source};
+use super::{follow, range, unsearched};
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::held_back::note_stop;
+use crate::cli::reporting::output::is_reader_gone;
+use crate::cli::target::{OpenScan, ScanRequest};
+use crate::log::{GapList, LogEntry, LogName, TopicSummary};
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::time::now_us;
+
+/// The pause before `--follow` polls.
+const PAUSE: Duration = Duration::from_millis(200);
+
+pub(super) struct Reader<'a> {
+    pub(super) source: &'a Source<'a>,
+    /// There is at least one.
+    pub(super) partitions: Vec<Partition>,
+    /// The scan of a single log, once it is open.
+    scan: Option<OpenScan>,
+    /// Whether more records are waited for. That ends once the time of `--until` has passed.
+    follows: bool,
+    /// The number of matches that `--count` still allows.
+    pub(super) remaining: u64,
+    /// The matches of the last call of [`Reader::read`].
+    pub(super) written: Written,
+    /// A new cursor leaves out the records before this time, in Unix microseconds.
+    pub(super) start_time_us: Option<u64>,
+    /// The records outside of these places are beyond `--tail` or `--count`, so a search needn't see them.
+    first_wanted: Place,
+    last_wanted: Place,
+    /// With context: the partition of the last record that was printed.
+    last_index: Option<usize>,
+    /// `None` if the search can't miss an encoded record, or has already met one.
+    encoded: Option<EncodedRecords>,
+}
+
+/// Looks a topic up, and says if it has a hole.
+pub(super) fn describe(source: &Source<'_>, name: &LogName) -> Result<TopicSummary, Failure> {
+    let topic = source.target.topic(name)?;
+    if let Some(hole) = topic.hole() {
+        source.context.note(&format!("{hole}; all logs are read"));
+    }
+    Ok(topic)
+}
+
+/// Whether the time at which the range ends has passed.
+fn has_passed(source: &Source<'_>) -> bool {
+    source.args.end_time_us().is_some_and(|end_us| now_us() >= end_us)
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn of_logs(
+        source: &'a Source<'a>,
+        logs: Vec<LogEntry>,
+        spec: OffsetSpec,
+    ) -> anyhow::Result<Reader<'a>> {
+        let follows = source.args.follow && !has_passed(source);
+        let mut gaps = Vec::new();
+        if logs.len() > 1 && matches!(spec, OffsetSpec::Newest(_)) {
+            for log in &logs {
+                gaps.push(source.target.summary(log)?.gaps);
+            }
+        }
+        let partitions = logs.into_iter().map(|log| range::of_log(source, log, spec, follows));
+        Reader::new(source, partitions.collect::<Result<_, _>>()?, &gaps, spec, follows)
+    }
+
+    pub(super) fn of_topic(
+        source: &'a Source<'a>,
+        topic: &TopicSummary,
+        spec: OffsetSpec,
+    ) -> anyhow::Result<Reader<'a>> {
+        let follows = source.args.follow && !has_passed(source);
+        let gaps = Vec::from_iter(topic.logs.iter().map(|log| log.gaps.clone()));
+        let partitions = topic.logs.iter().map(|log| range::of_summary(source, log, spec, follows));
+        Reader::new(source, partitions.collect::<Result<_, _>>()?, &gaps, spec, follows)
+    }
+
+    fn new(
+        source: &'a Source<'a>,
+        mut partitions: Vec<Partition>,
+        gaps: &[GapList],
+        spec: OffsetSpec,
+        follows: bool,
+    ) -> anyhow::Result<Reader<'a>> {
+        let args = source.args;
+        let mut first_wanted = Place::default();
+        if let OffsetSpec::Newest(n_records) = spec
+            && partitions.len() > 1
+        {
+            first_wanted = range::keep_newest(source, &mut partitions, gaps, n_records)?;
+        }
+        if let Some(n_matches) = args.range.n_last()
+            && !args.commits()
+        {
+            let first_match = range::keep_last_matches(source, &mut partitions, n_matches)?;
+            first_wanted = first_wanted.max(first_match);
+        }
+
+        // A list has only the logs that the caller may see. Reading reports whatever is wrong with the target.
+        let encoded = args.decoding.encoded_records(
+            &args.filter,
+            &args.server,
+            source.context,
+            &partitions[0].log.name,
+        )?;
+        let needs_list = source.target.root().is_some() || encoded.is_some();
+        let listed =
+            if needs_list { source.target.logs(None).unwrap_or_default() } else { Vec::new() };
+        unsearched::check_evicted(source, &listed, &partitions, first_wanted);
+
+        let mut reader = Reader {
+            source,
+            partitions,
+            scan: None,
+            follows,
+            remaining: args.count.unwrap_or(u64::MAX),
+            written: Written::default(),
+            start_time_us: None,
+            first_wanted,
+            last_wanted: Place::LAST,
+            last_index: None,
+            encoded: encoded.filter(|_| EncodedRecords::has_schemas(&listed)),
+        };
+        reader.prepare_to_follow()?;
+        Ok(reader)
+    }
+
+    fn prepare_to_follow(&mut self) -> Result<(), Failure> {
+        if self.follows && self.polls() {
+            follow::prepare(&self.source.target, &mut self.partitions)?;
+        }
+        Ok(())
+    }
+
+    /// Whether `--follow` polls. A topic with one partition may get more.
+    fn polls(&self) -> bool {
+        self.source.args.merges() || self.source.args.filter.context().is_some()
+    }
+
+    /// Prints the newest record of each key, and leaves only later records unread.
+    pub(super) fn print_latest(&mut self, out: &mut impl Write) -> anyhow::Result<()> {
+        let mut latest = Latest::new(self.source);
+        for Partition { log, renderer, unread, .. } in &mut self.partitions {
+            let end = latest.scan(log, &|record, text| renderer.render(record, text))?;
+            *unread = end..end;
+        }
+        self.remaining -= latest.print(out)?;
+        Ok(self.prepare_to_follow()?)
+    }
+
+    /// Prints up to `max_records` of the matches that are there now. The output is flushed even after a failure.
+    pub(super) fn read(&mut self, out: &mut impl Write, max_records: u64) -> anyhow::Result<()> {
+        self.written = Written::default();
+        let max_records = max_records.min(self.remaining);
+        let printed = match &self.partitions[..] {
+            [Partition { surroundings: None, .. }] => self.print_single(out, max_records),
+            _ => self.print_merged(out, max_records),
+        };
+        self.remaining -= self.written.n_records;
+        out.flush()?;
+        printed?;
+
+        let wanted = self.first_wanted..=self.last_wanted;
+        if let Some(encoded) = &mut self.encoded
+            && unsearched::check_encoded(self.source, encoded, &mut self.partitions, &wanted)?
+        {
+            self.encoded = None;
+        }
+        Ok(())
+    }
+
+    fn print_single(&mut self, out: &mut impl Write, max_records: u64) -> anyhow::Result<()> {
+        if max_records == 0 {
+            return Ok(());
+        }
+        let source = self.source;
+        let args = source.args;
+        let partition = &mut self.partitions[0];
+        let request = ScanRequest {
+            offsets: partition.unread.clone(),
+            filter: args.filter.stored(),
+            skips_corrupt: args.skip_corrupt,
+            max_bytes: 0,
+        };
+        let scan = match &mut self.scan {
+            Some(scan) => scan,
+            none => {
+                // A server can count the matches, unless they have to be decoded.
+                let n_wanted = if args.filter.decoded().is_some() { 0 } else { self.remaining };
+                let n_wanted = u32::try_from(n_wanted).unwrap_or(0);
+                let scan = source.target.open_scan(&partition.log, &request, n_wanted);
+                none.insert(scan.map_err(|failure| source.in_log(&partition.log, failure))?)
+            }
+        };
+
+        let mut printer = Printer::new(source, partition, out, max_records);
+        printer.start_time_us = self.start_time_us;
+        let printed = printer.print(scan, &request);
+        self.written = printer.written;
+
+        let is_full = self.written.n_records == max_records;
+        let next = if is_full { self.written.last.next() } else { scan.position() };
+        partition.unread.start = next.min(request.offsets.end).max(request.offsets.start);
+        if let Some(stop) = scan.stop() {
+            partition.stop_at(stop);
+        }
+        printed
+    }
+
+    fn print_merged(&mut self, out: &mut impl Write, max_records: u64) -> anyhow::Result<()> {
+        let source = self.source;
+        let merge = Merge { source, only_orders: false };
+        let context = source.args.filter.context();
+        let separator = context.and(source.args.format().separator(source.args.delimiter()));
+        let last_index = &mut self.last_index;
+        let mut print = |index: usize, is_apart: bool, text: &[u8]| {
+            if let Some(separator) = &separator
+                && last_index.replace(index).is_some_and(|last| last != index || is_apart)
+            {
+                out.write_all(separator)?;
+            }
+            out.write_all(text)
+        };
+
+        let mut n_owed = Vec::from_iter(self.partitions.iter().map(|partition| partition.n_owed));
+        if max_records > 0 {
+            merge.run(&mut self.partitions, |index, record, text| {
+                let place = Place { time_us: record.time_us, index, offset: record.offset };
+                match record.role {
+                    Role::Undecoded if place < self.first_wanted => return Ok(true),
+                    Role::Undecoded => {
+                        source.count_undecoded();
+                        return Ok(true);
+                    }
+                    Role::Context => n_owed[index] = n_owed[index].saturating_sub(1),
+                    Role::Match => {
+                        n_owed[index] = context.map_or(0, |size| size.n_after);
+                        self.written.add(record.offset);
+                        self.written.index = index;
+                        if self.written.n_records == self.remaining {
+                            self.last_wanted = place;
+                        }
+                    }
+                }
+                print(index, record.is_apart, text)?;
+                Ok(self.written.n_records < max_records)
+            })?;
+        }
+
+        // The matches that `--count` allows still get their context, in which further matches may be.
+        let has_all = self.written.n_records == self.remaining;
+        for index in (self.written.index..n_owed.len()).chain(0..self.written.index) {
+            let partition = &mut self.partitions[index];
+            let n_owed = &mut n_owed[index];
+            if has_all && *n_owed > 0 {
+                merge.run(slice::from_mut(partition), |_, record, text| {
+                    if record.role != Role::Undecoded {
+                        *n_owed -= 1;
+                        print(index, record.is_apart, text)?;
+                    }
+                    Ok(*n_owed > 0)
+                })?;
+            }
+            partition.n_owed = *n_owed;
+        }
+        Ok(())
+    }
+
+    /// Waits for more records. Returns `false` if the read has ended.
+    pub(super) fn wait(&mut self) -> Result<bool, Failure> {
+        if self.remaining == 0 && self.partitions.iter().all(|partition| partition.n_owed == 0) {
+            return Ok(false);
+        }
+        let is_complete = |it: &Partition| it.limit.is_some_and(|limit| it.position() >= limit);
+        let goes_on = self.follows && !self.partitions.iter().all(is_complete);
+
+        // An open scan notes a transaction only once it has to wait, since a busy log nearly always has one.
+        if !goes_on || self.polls() {
+            for Partition { log, limit, stop, .. } in &self.partitions {
+                // An end that was given as a time is at most the stable offset, so reaching that counts.
+                let stop = stop.filter(|stop| limit.is_none_or(|limit| limit >= stop.offset()));
+                note_stop(self.source.context, &log.name, stop);
+            }
+        }
+        if goes_on { self.follow().map_err(follow::if_removed) } else { Ok(false) }
+    }
+
+    fn follow(&mut self) -> Result<bool, Failure> {
+        let source = self.source;
+        if self.polls() {
+            self.scan = None;
+        }
+        let mut news = None;
+        if let Some(scan) = &mut self.scan {
+            let goes_on =
+                || source.stop.check().is_ok() && !is_reader_gone() && !has_passed(source);
+            news = scan.wait(self.partitions[0].unread.start, source.context, &goes_on)?;
+        } else {
+            source.stop.sleep(PAUSE)?;
+        }
+        source.stop.check()?;
+        if news.is_none() && is_reader_gone() {
+            return Ok(false);
+        }
+
+        // The clock is read first, so that the last round has all that was stored in time.
+        self.follows = !has_passed(source);
+        if self.scan.is_none() {
+            follow::poll(source, &mut self.partitions)?;
+            return Ok(true);
+        }
+        let partition = &mut self.partitions[0];
+        partition.unread.end = match news {
+            // A batch of a cursor has all records that are there, and not only those of one chunk.
+            Some(end) if self.follows && !source.args.commits() => partition.end_at(end),
+            _ => follow::current_end(source, partition)?,
+        };
+        Ok(true)
+    }
+}
