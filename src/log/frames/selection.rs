@@ -41,6 +41,17 @@ pub(crate) trait Visitor {
     fn goes_on(&mut self, _position: Offset) -> bool {
         true
     }
+
+    /// How many more records the visitor would accept from [`Visitor::take_lines`].
+    fn max_lines(&self) -> u64 {
+        0
+    }
+
+    /// Takes the `n_records` records in `offsets` at once. `lines` has their values, each followed by a line feed.
+    /// Returns `false` to stop the scan before them.
+    fn take_lines(&mut self, _offsets: Range<Offset>, _n_records: u64, _lines: &[u8]) -> bool {
+        false
+    }
 }
 
 impl<F: FnMut(&RecordRef<'_>) -> bool> Visitor for F {

@@ -57,6 +57,7 @@ mod backup_packs;
 mod backup_sequences;
 mod catalog;
 mod cluster;
+mod columns;
 mod compaction;
 mod cursors;
 mod damage;

@@ -11,6 +11,8 @@
 #[cfg(all(test, feature = "zstd"))]
 mod tests;
 
+use std::ops::Range;
+
 use super::checksum;
 use super::compression;
 use super::frame::{self, MAX_OVERHEAD_BYTES, MIN_FRAME_BYTES, Stamp};
@@ -38,7 +40,7 @@ pub(in crate::log) struct Columns<'a> {
 
 /// A zstd frame, with the length and the checksum of its content.
 #[derive(Clone, Copy, Debug)]
-struct Part<'a> {
+pub(in crate::log) struct Part<'a> {
     n_bytes: usize,
     checksum: u32,
     compressed: &'a [u8],
@@ -144,68 +146,148 @@ impl<'a> Columns<'a> {
         self.values.decompress()
     }
 
-    /// The frames of all records. `values` is the result of [`Columns::values`].
-    pub(in crate::log) fn frames(&self, mut values: &[u8]) -> Result<Vec<u8>, CorruptReason> {
+    /// The frames of all records, back to back.
+    pub(in crate::log) fn frames(&self) -> Result<Vec<u8>, CorruptReason> {
+        let values = self.values()?;
         let fields = self.fields.decompress()?;
-        let mut rests = Fields { rest: &fields };
-        let mut columns = [(); N_COLUMNS].map(|()| Fields { rest: &[] });
-        for column in &mut columns {
-            column.rest = rests.bytes()?;
-        }
-        let mut rests = rests.rest;
-        let has_lengths = !columns[0].rest.is_empty();
+        let mut rows = Rows::new(&values, &fields)?;
 
         let n_bytes = self.header.decoded_bytes as usize;
         let mut frames = vec![0; n_bytes + MAX_OVERHEAD_BYTES as usize];
         let mut checksums = Vec::with_capacity(self.header.n_records as usize);
         let mut end = 0;
-        let mut last = Numbers::default();
         for _ in 0..self.header.n_records {
-            let [lengths, offsets, terms, types, times, unsynced, rest_lengths] = &mut columns;
-            let value_bytes = if has_lengths {
-                lengths.varint()?
-            } else {
-                memchr::memchr(b'\n', values).ok_or(MALFORMED)? as u64
-            };
-            let value = take(&mut values, value_bytes)?;
-            values = values.strip_prefix(b"\n").ok_or(MALFORMED)?;
-            let rest = take(&mut rests, rest_lengths.varint()?)?;
-            if end + value.len() + rest.len() > n_bytes {
+            let row = rows.next_row()?;
+            if end + row.content_bytes() > n_bytes {
                 return Err(MALFORMED);
             }
-
-            last = Numbers {
-                offset: last.offset.wrapping_add(offsets.varint()?),
-                term: last.term.wrapping_add(terms.varint()?),
-                timestamp_us: last.timestamp_us.wrapping_add(times.varint()?),
-                unsynced: unsynced.varint()?.checked_sub(1).unwrap_or(last.unsynced + 1),
-            };
-            let stamp = Stamp {
-                offset: Offset(last.offset),
-                term: last.term,
-                timestamp_us: Some(last.timestamp_us),
-                unsynced: u32::try_from(last.unsynced).map_err(|_| MALFORMED)?,
-                ..Stamp::default()
-            };
-            let record_type = u32::try_from(types.varint()?).map_err(|_| MALFORMED)?;
-            end += frame::encode_with_rest(&mut frames[end..], value, record_type, &stamp, rest);
+            end += row.encode_into(&mut frames[end..]);
             checksums.push(*frames[..end].last_chunk::<4>().ok_or(MALFORMED)?);
         }
 
-        let is_used_up =
-            values.is_empty() && rests.is_empty() && columns.iter().all(|it| it.rest.is_empty());
-        if !is_used_up || end != n_bytes {
+        if !rows.is_used_up() || end != n_bytes {
             return Err(MALFORMED);
         }
         check(checksums.as_flattened(), self.of_checksums)?;
         frames.truncate(end);
         Ok(frames)
     }
+
+    /// Decodes only the records for which `is_wanted` accepts the place of the line in `values`, which is the result of
+    /// [`Columns::values`]. Passes them to `take`, for as long as that returns `true`.
+    pub(in crate::log) fn visit(
+        &self,
+        values: &[u8],
+        mut is_wanted: impl FnMut(Range<usize>) -> bool,
+        mut take: impl FnMut(&RecordRef<'_>) -> bool,
+    ) -> Result<(), CorruptReason> {
+        let fields = self.fields.decompress()?;
+        let mut rows = Rows::new(values, &fields)?;
+        let mut allowed = self.header.offsets.clone();
+        let mut start = 0;
+        let mut buffer = Vec::new();
+        for _ in 0..self.header.n_records {
+            let row = rows.next_row()?;
+            if !allowed.contains(&row.stamp.offset) {
+                return Err(CorruptReason::WrongOffset { found: row.stamp.offset });
+            }
+            allowed.start = row.stamp.offset.next();
+
+            let line = start..start + row.value.len() + 1;
+            start = line.end;
+            if is_wanted(line) {
+                let max_bytes = row.content_bytes() + MAX_OVERHEAD_BYTES as usize;
+                buffer.resize(max_bytes.max(buffer.len()), 0);
+                let n_bytes = row.encode_into(&mut buffer);
+                if !take(&frame::decode_with(&buffer[..n_bytes], true)?) {
+                    return Ok(());
+                }
+            }
+        }
+        if rows.is_used_up() { Ok(()) } else { Err(MALFORMED) }
+    }
+}
+
+/// Reads the decompressed parts of a block, one record after the other.
+struct Rows<'a> {
+    values: &'a [u8],
+    columns: [Fields<'a>; N_COLUMNS],
+    rests: &'a [u8],
+    has_lengths: bool,
+    last: Numbers,
+}
+
+/// All that the frame of a record has, except its checksum.
+struct Row<'a> {
+    value: &'a [u8],
+    record_type: u32,
+    stamp: Stamp,
+    rest: &'a [u8],
+}
+
+impl<'a> Rows<'a> {
+    fn new(values: &'a [u8], fields: &'a [u8]) -> Result<Rows<'a>, CorruptReason> {
+        let mut fields = Fields { rest: fields };
+        let mut columns = [(); N_COLUMNS].map(|()| Fields { rest: &[] });
+        for column in &mut columns {
+            column.rest = fields.bytes()?;
+        }
+        let has_lengths = !columns[0].rest.is_empty();
+        Ok(Rows { values, columns, rests: fields.rest, has_lengths, last: Numbers::default() })
+    }
+
+    #[inline(always)]
+    fn next_row(&mut self) -> Result<Row<'a>, CorruptReason> {
+        let [lengths, offsets, terms, types, times, unsynced, rest_lengths] = &mut self.columns;
+        let value_bytes = if self.has_lengths {
+            lengths.varint()?
+        } else {
+            memchr::memchr(b'\n', self.values).ok_or(MALFORMED)? as u64
+        };
+        let value = split_off(&mut self.values, value_bytes)?;
+        self.values = self.values.strip_prefix(b"\n").ok_or(MALFORMED)?;
+        let rest = split_off(&mut self.rests, rest_lengths.varint()?)?;
+
+        let last = self.last;
+        self.last = Numbers {
+            offset: last.offset.wrapping_add(offsets.varint()?),
+            term: last.term.wrapping_add(terms.varint()?),
+            timestamp_us: last.timestamp_us.wrapping_add(times.varint()?),
+            unsynced: unsynced.varint()?.checked_sub(1).unwrap_or(last.unsynced + 1),
+        };
+        let stamp = Stamp {
+            offset: Offset(self.last.offset),
+            term: self.last.term,
+            timestamp_us: Some(self.last.timestamp_us),
+            unsynced: u32::try_from(self.last.unsynced).map_err(|_| MALFORMED)?,
+            ..Stamp::default()
+        };
+        let record_type = u32::try_from(types.varint()?).map_err(|_| MALFORMED)?;
+        Ok(Row { value, record_type, stamp, rest })
+    }
+
+    fn is_used_up(&self) -> bool {
+        self.values.is_empty()
+            && self.rests.is_empty()
+            && self.columns.iter().all(|column| column.rest.is_empty())
+    }
+}
+
+impl Row<'_> {
+    const fn content_bytes(&self) -> usize {
+        self.value.len() + self.rest.len()
+    }
+
+    /// Writes the frame, and returns its length. `out` needs [`MAX_OVERHEAD_BYTES`] more than the content.
+    #[inline(always)]
+    fn encode_into(&self, out: &mut [u8]) -> usize {
+        frame::encode_with_rest(out, self.value, self.record_type, &self.stamp, self.rest)
+    }
 }
 
 impl<'a> Part<'a> {
     /// `None` in a build that can't compress.
-    fn write(data: &mut Vec<u8>, content: &[u8]) -> Option<()> {
+    pub(in crate::log) fn write(data: &mut Vec<u8>, content: &[u8]) -> Option<()> {
         let compressed = compression::compress_block(content)?;
         put_varint(data, content.len() as u64);
         data.extend(checksum::of(content).to_le_bytes());
@@ -236,7 +318,7 @@ fn check(bytes: &[u8], stored: u32) -> Result<(), CorruptReason> {
 
 /// Splits the first `n_bytes` off `bytes`.
 #[inline(always)]
-fn take<'a>(bytes: &mut &'a [u8], n_bytes: u64) -> Result<&'a [u8], CorruptReason> {
+fn split_off<'a>(bytes: &mut &'a [u8], n_bytes: u64) -> Result<&'a [u8], CorruptReason> {
     let n_bytes = usize::try_from(n_bytes).map_err(|_| MALFORMED)?;
     bytes.split_off(..n_bytes).ok_or(MALFORMED)
 }

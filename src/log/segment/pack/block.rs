@@ -51,10 +51,7 @@ impl Block {
             BlockKind::Zstd => {
                 compression::decompress(self.data(), self.header.decoded_bytes as usize)
             }
-            BlockKind::Columns => {
-                let columns = Columns::parse(&self.header, self.data())?;
-                columns.frames(&columns.values()?)
-            }
+            BlockKind::Columns => Columns::parse(&self.header, self.data())?.frames(),
             BlockKind::Lost => Ok(Vec::new()),
         }
     }

@@ -76,6 +76,20 @@ impl PackCursor {
         self.entered.as_ref().map(|entered| &entered.block)
     }
 
+    /// Whether the current block ends at `offset`, and another one follows.
+    #[inline]
+    pub(in crate::log) fn is_between_blocks(&self, offset: Offset) -> bool {
+        self.block().is_some_and(|it| it.header.offsets.end == offset)
+            && offset < self.pack.head.end
+    }
+
+    /// Enters the block after the current one, and decodes nothing. `None` if it can't be read, which
+    /// [`PackCursor::seek`] will report.
+    pub(in crate::log) fn enter_next_block(&mut self) -> Option<&Block> {
+        let Ok(Span::Block(block)) = self.pack.span_at(self.block()?.end()) else { return None };
+        Some(&self.entered.insert(EnteredBlock::new(block)).block)
+    }
+
     /// The part of the pack's count that falls to each decoded byte of the current block. Blocks share the count by
     /// their stored sizes.
     pub(in crate::log) fn count_ratio(&self) -> f64 {

@@ -232,10 +232,17 @@ impl Frames {
                 count += scan.expand_run(end, &mut self.bytes) as f64;
                 self.next = scan.position();
             }
-            let mut is_full = is_full(self.bytes.len(), has_more);
+            // A copy would have to compress a block anew that two reads share.
+            let min_end = match scan.last_block() {
+                Some(block) if collector.is_some() && block.header.kind.is_compressed() => {
+                    block.header.offsets.end
+                }
+                _ => Offset(0),
+            };
+            let mut is_full = self.next >= min_end && is_full(self.bytes.len(), has_more);
             if !is_full && !scan.is_in_place() {
                 let start = self.bytes.len();
-                is_full = self.copy_run(scan, end);
+                is_full = self.copy_run(scan, min_end, end);
                 let frames = start..self.bytes.len();
                 count += frames.len() as f64 * scan.last_count_ratio().unwrap_or(1.0);
                 if let Some((collector, block)) = collector.as_mut().zip(scan.last_block())
@@ -254,8 +261,8 @@ impl Frames {
         Ok(())
     }
 
-    /// Copies the frames of the next run at once. Returns whether the read is full.
-    fn copy_run(&mut self, scan: &mut Scan, end: Offset) -> bool {
+    /// Copies the frames of the next run at once. Returns whether the read is full, which it isn't before `min_end`.
+    fn copy_run(&mut self, scan: &mut Scan, min_end: Offset, end: Offset) -> bool {
         let mut n_total = self.bytes.len();
         let mut has_ended = false;
         // A collector has to know which frames have a Raft index, so those of a pack come one by one.
@@ -267,7 +274,7 @@ impl Frames {
             }
             self.highest_transaction = self.highest_transaction.max(record.transaction());
             n_total += record.frame_bytes as usize;
-            has_ended = is_full(n_total, has_more);
+            has_ended = record.offset.next() >= min_end && is_full(n_total, has_more);
             true
         });
         if n_bytes > 0 {

@@ -1,6 +1,7 @@
 //! A scan: records in order, borrowed from a read buffer.
 
 mod batch_run;
+mod column_blocks;
 mod isolation;
 mod isolation_state;
 mod pieces;

@@ -17,8 +17,7 @@ fn header_of(frames: &[u8], n_records: u64) -> BlockHeader {
 }
 
 fn decode(header: &BlockHeader, data: &[u8]) -> Result<Vec<u8>, CorruptReason> {
-    let columns = Columns::parse(header, data)?;
-    columns.frames(&columns.values()?)
+    Columns::parse(header, data)?.frames()
 }
 
 fn frame_of(record: &NewRecord<'_>, stamp: &Stamp) -> Vec<u8> {

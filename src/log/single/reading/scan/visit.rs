@@ -56,6 +56,23 @@ impl Scan {
                 check_at = self.skip_newer(until_us, to);
                 continue;
             }
+
+            let from = self.at;
+            let Some(block_bytes) = self.take_block(to, borrowed, visitor) else {
+                return Ok(VisitEnd::Stopped);
+            };
+            if self.at > from {
+                if !visitor.goes_on(self.at) {
+                    return Ok(VisitEnd::Stopped);
+                }
+                if selector.is_some()
+                    && matches!(self.isolation.count_passed(block_bytes), Step::Pause)
+                {
+                    return Ok(VisitEnd::Paused);
+                }
+                continue;
+            }
+
             let Some(record) = self.next_record().transpose()? else {
                 return Ok(if self.at < to { VisitEnd::Paused } else { VisitEnd::Reached });
             };
