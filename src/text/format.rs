@@ -4,7 +4,6 @@ use std::io::{self, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use data_encoding::HEXLOWER;
 
 use super::template::Template;
 use crate::log::{LogName, Position, RecordRef};
@@ -110,7 +109,7 @@ impl RecordFormat {
         match self {
             RecordFormat::Value => out.write_all(record.value)?,
             RecordFormat::Base64 => out.write_all(STANDARD.encode(record.value).as_bytes())?,
-            RecordFormat::Hex => out.write_all(HEXLOWER.encode(record.value).as_bytes())?,
+            RecordFormat::Hex => out.write_all(const_hex::encode(record.value).as_bytes())?,
             RecordFormat::Raw => return out.write_all(record.value),
             RecordFormat::Json => return json_record::write(record, out),
             RecordFormat::Template(template) => return template.write(record, delimiter, out),

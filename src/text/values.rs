@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bytesize::ByteSize;
-use data_encoding::HEXLOWER_PERMISSIVE;
 
 use crate::log::{Header, SyncPolicy};
 use crate::text::time::parse_duration;
@@ -79,8 +78,8 @@ pub(crate) fn parse_header(text: &[u8]) -> Result<Header, String> {
 pub(crate) fn parse_hex(text: &str) -> Result<Box<[u8]>, String> {
     let bad = |_| "use two hex digits for each byte, such as 0000002a".to_owned();
     let text = text.trim();
-    let digits = text.strip_prefix("0x").or_else(|| text.strip_prefix("hex:")).unwrap_or(text);
-    let groups = digits.split_whitespace().map(|it| HEXLOWER_PERMISSIVE.decode(it.as_bytes()));
+    let digits = text.strip_prefix("hex:").unwrap_or(text);
+    let groups = digits.split_whitespace().map(const_hex::decode);
     let groups: Vec<_> = groups.collect::<Result<_, _>>().map_err(bad)?;
     Ok(groups.concat().into())
 }

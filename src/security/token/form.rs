@@ -7,7 +7,6 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-use data_encoding::HEXLOWER_PERMISSIVE;
 use encoding_rs::UTF_8;
 
 /// The form of a file.
@@ -157,8 +156,7 @@ fn encoded(text: &str) -> Vec<Vec<u8>> {
     let is_of_word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '-' | '_');
     let whole: String = text.chars().filter(|c| is_of_word(*c)).collect();
     let words = text.split(|c| !is_of_word(c)).chain([whole.as_str()]);
-    let decoded = words
-        .flat_map(|word| [from_base64(word), HEXLOWER_PERMISSIVE.decode(word.as_bytes()).ok()]);
+    let decoded = words.flat_map(|word| [from_base64(word), const_hex::decode(word).ok()]);
     decoded.flatten().collect()
 }
 
