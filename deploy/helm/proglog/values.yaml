@@ -10,9 +10,15 @@ replicas: 3
 
 # One proglog node per Kubernetes node.
 #
-# preferred  where possible. Installs on any cluster, but two pods may share a Kubernetes node, as after a drain
-# required   always: a pod stays Pending until a Kubernetes node is free. Use this in production
-podAntiAffinity: preferred
+# required   always: a pod stays Pending until a Kubernetes node is free
+# preferred  where possible, for a trial. The loss of a Kubernetes node with two pods may lose acknowledged records
+podAntiAffinity: required
+
+# The chart needs `tls`, a login in `auth`, and for a cluster `peerTls`, unless these values allow less.
+# Lets clients connect without TLS or without a login, on any port. If there are no logins, it covers the peer port, too.
+insecure: false
+# Lets the nodes of a cluster with logins talk without `peerTls`, as in a service mesh that protects their port 8401.
+insecurePeers: false
 
 image:
   repository: proglog
@@ -69,9 +75,11 @@ auth:
   # A secret with the keys that verify tokens.
   tokenSecret: ""
   tokenKeys: [token.pub]
-  # The URL of an identity provider's keys (JWKS). It needs `settings.token-issuer`, and `settings.token-audience`
-  # if the tokens have an `aud`. Without `policySecret`, everybody who gets such a token may do everything.
+  # The URL of an identity provider's keys (JWKS). It needs `policySecret`, `settings.token-issuer`, and
+  # `settings.token-audience` if the tokens have an `aud`.
   tokenKeysUrl: ""
+  # Allows that URL without `policySecret`, so that everybody who gets a token for the audience may do everything.
+  admitAnyToken: false
   # A secret with `ca.crt`, if a private CA has signed the certificate of that provider.
   tokenKeysCaSecret: ""
   # A secret with policy.csv.

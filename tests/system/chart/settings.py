@@ -18,6 +18,7 @@ BUCKET_VARIABLES = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS
 VALUES = "tests/system/chart/values"
 ALL_ON = [f"--values={VALUES}/{name}.yaml" for name in "secured users oidc bucket external upgrading".split()]
 ALL_ON += ["--set=kafka.security=plaintext,kafka.externalSecurity=sasl_ssl,test.tokenSecret=,backup.tokenSecret="]
+ALL_ON += ["--set=insecure=true,auth.admitAnyToken=true"]
 # The chart passes these on from `settings`, and they need a token key.
 OF_TOKENS = {"token-issuer", "token-audience"}
 # These flags of the chart need neither its files nor its addresses, so the program can check them here.
@@ -29,7 +30,7 @@ def render(*flags: str) -> subprocess.CompletedProcess[str]:
 
 
 def render_settings(settings: dict[str, object]) -> subprocess.CompletedProcess[str]:
-    return render("--set=replicas=1", f"--set-json=settings={json.dumps(settings)}")
+    return render("--set=replicas=1,insecure=true", f"--set-json=settings={json.dumps(settings)}")
 
 
 def flags_in(rendered: str) -> list[str]:
@@ -68,7 +69,9 @@ n_checked = 0
 for path in paths:
     flags = [flag for flag in flags_in(Path(path).read_text()) if name_of(flag) not in own - CHECKABLE]
     if OF_TOKENS & set(map(name_of, flags)):
-        flags.append("--token-key=http://127.0.0.1:1")
+        flags += ["--token-key=http://127.0.0.1:1", "--admit-any-token"]
+    # Kubernetes fills in these variables.
+    flags = [re.sub(r"\$\(POD_\w+\)", "a", flag) for flag in flags]
     subprocess.check_output([*check, *flags], env=BUCKET_VARIABLES)
     n_checked += len(flags)
 assert n_checked > 0, "no rendered chart has a setting"

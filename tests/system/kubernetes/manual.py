@@ -1,4 +1,4 @@
-"""The commands of docs/kubernetes.md and docs/lost-site.md, and a shell that runs them as printed."""
+"""The commands of the manual and of the changelog for Kubernetes, and a shell that runs them as printed."""
 
 import contextlib
 import re
@@ -20,7 +20,7 @@ VARYING = (
 
 def _code(heading: str) -> list[str]:
     """The indented code blocks under a heading. One with `$` lines includes their output and its empty lines."""
-    page = "".join((ROOT / "docs" / name).read_text() for name in ("kubernetes.md", "lost-site.md"))
+    page = "".join((ROOT / name).read_text() for name in ("docs/kubernetes.md", "docs/lost-site.md", "CHANGELOG.md"))
     section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", page, re.M | re.S)
     assert section, f"the manual has no heading {heading!r}"
     found = re.findall(r"^    \$ .*\n(?:    .*\n|\n(?=    ))*|(?:^    .*\n)+", section[1], re.M)

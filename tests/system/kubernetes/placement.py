@@ -2,7 +2,7 @@
 
 import json
 
-from manual import run, wait_until
+from manual import expect_failure, run, wait_until
 from pods import Pods
 
 RELEASE = "placed"
@@ -31,7 +31,7 @@ def install(pods: Pods, mode: str, hosts_of_volumes: list[list[str]]) -> None:
             "local": {"path": "/unused"}, "claimRef": {"namespace": "default", "name": f"data-{name}"},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
         })
-    values = {"podAntiAffinity": mode, "nodeSelector": LABELS, "storage": {"className": RELEASE}}
+    values = {"insecure": True, "podAntiAffinity": mode, "nodeSelector": LABELS, "storage": {"className": RELEASE}}
     run(f"helm install {RELEASE} deploy/helm/proglog -f -", json.dumps(values))
     wait_until("all pods are scheduled", lambda: len(placed(pods)) == len(NAMES))
 
@@ -69,6 +69,11 @@ def pods_return_to_local_volumes(pods: Pods, mode: str, hosts: list[str]) -> Non
     add_host("added")
     for name, host in zip(NAMES, hosts, strict=True):
         assert replace(pods, name) == host, f"{mode}: {name} can't return to its volume on {host}"
+    upgrade = f"helm upgrade {RELEASE} deploy/helm/proglog --reuse-values --set podAntiAffinity=required"
+    if len(set(hosts)) < len(hosts):
+        expect_failure(upgrade, f"{NAMES[0]} and {NAMES[1]} share the Kubernetes node {hosts[0]}")
+    else:
+        run(upgrade)
     uninstall(pods)
 
 

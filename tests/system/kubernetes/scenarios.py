@@ -78,6 +78,7 @@ class Scenarios:
 
     def install(self) -> None:
         self.set_values(blocks("Install")[1])
+        expect_failure("helm install proglog deploy/helm/proglog", "set `insecure: true`")
         run_and_compare("Install", 2)
         run_and_compare("Connect", 1)
         with self.clients.load():
@@ -96,9 +97,18 @@ class Scenarios:
         self.clients = Clients()
         commit = (ROOT / ".ci/releases").read_text().split()[-1]
         run(f"mkdir old; git -C {ROOT} archive {commit} deploy/helm | tar -x -C old")
+        self._values = {}
+        self.set_values("storage: {size: 20Gi}")
         run("helm install proglog old/deploy/helm/proglog -f log.yaml --wait")
         self.pods.wait_ready(3)
         old = self.pods.uids()
+
+        # The old values alone change no pod.
+        expect_failure(UPGRADE, "set `insecure: true`")
+        expect_failure(f"{UPGRADE} --set insecure=true", "set `podAntiAffinity: preferred`")
+        assert self.pods.uids() == old, "pods were restarted"
+
+        self.set_values(blocks("Upgrading the Helm chart")[0])
         with self.available_throughout():
             run(blocks("Rolling upgrade")[0])
             self.pods.wait_ready(3, old)
@@ -301,7 +311,7 @@ class Scenarios:
         """Names that YAML would take for a number or a boolean."""
         for name in ("123", "true"):
             run(f"""
-                helm install {name} deploy/helm/proglog --set replicas=1 --wait
+                helm install {name} deploy/helm/proglog --set replicas=1,insecure=true --wait
                 helm test {name}
                 helm uninstall {name}
             """)
@@ -312,10 +322,12 @@ class Scenarios:
     def migration(self) -> None:
         """Restores a standalone server's backup as a cluster, in a namespace of its own."""
         run("kubectl create namespace other; kubectl config set-context --current --namespace other")
-        run("helm install proglog deploy/helm/proglog --set replicas=1 --wait; helm test proglog; helm test proglog")
+        run("helm install proglog deploy/helm/proglog --set replicas=1,insecure=true --wait")
+        run("helm test proglog; helm test proglog")
         for name in ("backup.yaml", "restore.yaml"):
             Path(name).write_text(example(name))
         values, back_up = blocks("Backup and restore")
+        values += "insecure: true\npodAntiAffinity: preferred\n"
         Path("log.yaml").write_text(f"{values}replicas: 1")
         run(back_up)
         Path("log.yaml").write_text(f"{values}replicas: 3")

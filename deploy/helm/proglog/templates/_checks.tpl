@@ -3,7 +3,8 @@
 dir http-addr grpc-addr health-addr advertise-http advertise-grpc external-grpc-addr advertise-external-grpc
 node-name initial-nodes join vote peer-addr advertise-peer peer-tls-cert peer-tls-key peer-tls-ca
 kafka-addr advertise-kafka kafka-security external-kafka-addr advertise-external-kafka external-kafka-security
-tls-cert tls-key tls-client-ca users-file token-key token-key-ca acl-policy-file acl-model-file stored-access insecure
+tls-cert tls-key tls-client-ca users-file token-key token-key-ca acl-policy-file acl-model-file stored-access
+insecure insecure-peers admit-any-token
 bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- end }}
 
@@ -132,5 +133,35 @@ bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- with $voters -}}
 {{- fail (printf "replicas: %d would stop nodes that still count towards the Raft quorum: first run %s, and wait until those pods are no longer ready (docs/kubernetes.md, \"Scale down\"). %s" $replicas (join ", then " .) $hint) -}}
 {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Rejects `required` if installed pods share a Kubernetes node. One whose volume is tied to it could never return. */}}
+{{- define "proglog.checkPlacement" -}}
+{{- if eq .Values.podAntiAffinity "required" -}}
+{{- $podOfHost := dict -}}
+{{- range $index := until (int .Values.replicas) -}}
+{{- $pod := printf "%s-%d" (include "proglog.name" $) $index -}}
+{{- with $host := lookup "v1" "Pod" $.Release.Namespace $pod | dig "spec" "nodeName" "" -}}
+{{- with get $podOfHost $host -}}
+{{- fail (printf "podAntiAffinity: %s and %s share the Kubernetes node %s, so `required` could leave one of them Pending: set `podAntiAffinity: preferred`, or first move one (docs/kubernetes.md, \"Survive the loss of a machine\")" . $pod $host) -}}
+{{- end -}}
+{{- $_ := set $podOfHost $host $pod -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Rejects a lack of protection that the user hasn't asked for, with which the pods wouldn't start. */}}
+{{- define "proglog.checkProtection" -}}
+{{- $missing := include "proglog.unprotected" . -}}
+{{- if and $missing (not .Values.insecure) -}}
+{{- fail (printf "tls, auth: whoever reaches the pods could use the log, which lacks %s: add those (docs/kubernetes.md, \"TLS and authentication\"), or set `insecure: true` if the network is trusted" $missing) -}}
+{{- end -}}
+{{- if and (gt (int .Values.replicas) 1) (include "proglog.authenticates" .) (not (include "proglog.peerTlsSecret" .)) (not .Values.insecurePeers) -}}
+{{- fail "peerTls: whoever reaches the peer port could use the log without a login: set `insecurePeers: true` if a service mesh or the network protects that port, or set peerTls.secret or peerTls.certManager, for which an installed release has to be uninstalled first" -}}
+{{- end -}}
+{{- if and .Values.auth.tokenKeysUrl (not .Values.auth.policySecret) (not .Values.auth.admitAnyToken) -}}
+{{- fail "auth.tokenKeysUrl needs an ACL, because some providers give any of their users a token for any audience: set auth.policySecret, or `auth.admitAnyToken: true` if everybody with such a token may do everything" -}}
 {{- end -}}
 {{- end }}

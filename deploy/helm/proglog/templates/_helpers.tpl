@@ -84,12 +84,11 @@ kafka.externalSecurity: {{ .Values.kafka.externalSecurity }}
 {{- end }}
 {{- end }}
 
-{{/* What protection is missing, in words; empty if nothing is. */}}
+{{/* What protection the clients' ports lack, in words; empty if nothing is. */}}
 {{- define "proglog.unprotected" -}}
 {{- $missing := list -}}
 {{- if not (include "proglog.tlsSecret" .) -}}{{- $missing = append $missing "TLS for clients" -}}{{- end -}}
 {{- if not (include "proglog.authenticates" .) -}}{{- $missing = append $missing "authentication" -}}{{- end -}}
-{{- if and (gt (int .Values.replicas) 1) (not (include "proglog.peerTlsSecret" .)) -}}{{- $missing = append $missing "TLS between the nodes" -}}{{- end -}}
 {{- range $name, $protocol := include "proglog.kafkaSecurity" . | fromYaml -}}
 {{- $lacks := get (dict "plaintext" "TLS and authentication" "sasl_plaintext" "TLS") $protocol -}}
 {{- if and (eq $protocol "ssl") (not $.Values.tls.clientCertificates) -}}{{- $lacks = "authentication" -}}{{- end -}}

@@ -1,5 +1,7 @@
 {{- include "proglog.checkValues" . }}
 {{- include "proglog.checkUpgrade" . }}
+{{- include "proglog.checkProtection" . }}
+{{- include "proglog.checkPlacement" . }}
 {{- $name := include "proglog.name" . }}
 {{- $domain := include "proglog.domain" . }}
 {{- $isCluster := gt (int .Values.replicas) 1 }}
@@ -169,9 +171,21 @@ spec:
             - {{ printf "--%s=%s" $flag (kindIs "string" . | ternary . (toJson .)) | quote }}
             {{- end }}
             {{- end }}
-            {{- with include "proglog.unprotected" . }}
-            # Missing: {{ . }}.
+            {{- if .Values.auth.admitAnyToken }}
+            - --admit-any-token
+            {{- end }}
+            {{- if .Values.insecure }}
             - --insecure
+            {{- end }}
+            {{- if and $isCluster .Values.insecurePeers }}
+            - --insecure-peers
+            {{- end }}
+            {{- if not (include "proglog.authenticates" .) }}
+            # Without logins the server checks `Host`. It knows the names without a dot and those in .svc by itself.
+            - --http-name={{ $name }}.$(POD_NAMESPACE)
+            - --http-name={{ $name }}-peers.$(POD_NAMESPACE)
+            - --http-name=$(POD_NAME).{{ $name }}-peers
+            - --http-name=$(POD_NAME).{{ $name }}-peers.$(POD_NAMESPACE)
             {{- end }}
             {{- with .Values.compatibleWith }}
             - --compatible-with={{ . }}

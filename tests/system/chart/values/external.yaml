@@ -8,3 +8,4 @@ metrics:
   alerts: {enabled: true}
   dashboard: {enabled: true}
 kafka: {enabled: true}
+insecure: false

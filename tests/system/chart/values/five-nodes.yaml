@@ -1,6 +1,5 @@
-# Five nodes, two of which may fail, each on a Kubernetes node of its own.
+# Five nodes, two of which may fail.
 replicas: 5
-podAntiAffinity: required
 disruptionBudget: {maxUnavailable: 2}
 storage: {size: 100Gi, className: fast}
 nodeSelector: {disk: ssd}

@@ -7,3 +7,4 @@ networkPolicy:
   clients: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}}]
 test: {tokenSecret: log-test, certificateSecret: log-test-tls}
 backup: {claimName: log-backup, prune: true, visibleOnly: true, acceptLoss: true, tokenSecret: log-backup, certificateSecret: log-backup-tls}
+insecure: false

@@ -1,4 +1,5 @@
 # Three nodes on a laptop.
+podAntiAffinity: preferred
 storage: {size: 1Gi}
 resources:
   requests: {cpu: 50m, memory: 64Mi}

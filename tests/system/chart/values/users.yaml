@@ -2,3 +2,4 @@
 auth: {usersSecret: log-users, policySecret: log-policy, policyModel: true, storedAccess: true}
 test: {user: tester, passwordSecret: log-test}
 backup: {claimName: log-backup, user: "007", passwordSecret: log-backup}
+insecurePeers: true
