@@ -258,6 +258,19 @@ tests:
           - {labels: '{instance="b"}', value: 1}
           - {labels: '{instance="c"}', value: 1}
           - {labels: '{instance="d"}', value: 1}
+  - name: a standby that is gone raises an alert, unless another has taken its place
+    interval: 1m
+    input_series:
+      - {series: 'proglog_backup_age_seconds{job="alone", instance="a"}', values: '1x10 stale'}
+      - {series: 'proglog_backup_age_seconds{job="pair", instance="b"}', values: '1x10 stale'}
+      - {series: 'proglog_backup_age_seconds{job="pair", instance="c"}', values: '1x120'}
+      - {series: 'proglog_backup_age_seconds{job="moved", instance="d"}', values: '1x10 stale'}
+      - {series: 'proglog_backup_age_seconds{job="moved", instance="e"}', values: '_x12 1x108'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="ProglogStandbyBehind"}', eval_time: 14m, exp_samples: []}
+      - expr: count by (instance) (ALERTS{alertname="ProglogStandbyBehind", alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="b"}', value: 1}]
   - name: a backup in a bucket raises an alert if it is old or fenced, or has a problem that lasts
     interval: 1m
     input_series:

@@ -255,13 +255,18 @@ groups:
           summary: "The last backup on {{ $labels.instance }} has failed"
           description: "`journalctl -u proglog-backup` says why."
       - alert: ProglogStandbyBehind
-        # From `backup --follow --metrics-addr`. A follower that starts while its source is down exits, and is started
-        # again, so most scrapes fail then. During the first copy the age is +Inf.
-        expr: last_over_time(proglog_backup_age_seconds[5m]) > 300
+        # From `backup --follow --metrics-addr`. During the first copy the age is +Inf. The age of a standby that is down
+        # keeps growing for a week, unless its job has as many standbys as before, as when a pod gets a new address.
+        expr: >-
+          (proglog_backup_age_seconds or (
+            time() - last_over_time((timestamp(proglog_backup_age_seconds) - proglog_backup_age_seconds)[1w:1m])
+            unless on (job) count by (job) (proglog_backup_age_seconds)
+              >= max_over_time(count by (job) (proglog_backup_age_seconds)[1w:1m])
+          )) > 300
         labels: {severity: critical}
         annotations:
           summary: "The standby {{ $labels.instance }} may lack the records of more than five minutes"
-          description: "Its source can't be reached, a log has stalled, or its first copy hasn't finished. `proglog -d DIR info` on the standby shows its time and the stalled logs, and its own messages say why."
+          description: "It is down, its source can't be reached, a log has stalled, or its first copy hasn't finished. `proglog -d DIR info` on the standby shows its time and the stalled logs, and its own messages say why."
   # Raft clusters. Each needs its own job label.
   - name: proglog-cluster
     rules:
