@@ -80,7 +80,7 @@ def provider() -> Iterator[tuple[str, dict[str, str]]]:
         "sasl_oauthbearer_token_endpoint_url": f"http://127.0.0.1:{of_tokens.server_port}/token",
     }
     try:
-        yield f"{flags} --token-issuer {ISSUER} --token-audience log", oidc
+        yield f"{flags} --token-issuer {ISSUER} --token-audience log --admit-any-token", oidc
     finally:
         for each in both:
             each.shutdown()

@@ -40,7 +40,7 @@ def provider_and_server(ttl_s: int) -> Iterator[str]:
         (issuer,) = re.findall(r"issuer (http\S+)", Path("provided").read_text())
         Path("token").write_text(TOKEN_COMMAND.replace("ISSUER", issuer))
         Path("token").chmod(0o700)
-        keys = f"--token-key {issuer}/jwks --token-issuer {issuer} --token-audience log"
+        keys = f"--token-key {issuer}/jwks --token-issuer {issuer} --token-audience log --admit-any-token"
         with server(f"{TLS} {keys} --token-subject-claim service"):
             yield issuer
 
