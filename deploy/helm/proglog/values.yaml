@@ -15,7 +15,7 @@ replicas: 3
 podAntiAffinity: required
 
 # The chart needs `tls`, a login in `auth`, and for a cluster `peerTls`, unless these values allow less.
-# Lets clients connect without TLS or without a login, on any port. If there are no logins, it covers the peer port, too.
+# Lets clients connect without TLS or without a login, on any port. Without logins, it covers the peer port, too.
 insecure: false
 # Lets the nodes of a cluster with logins talk without `peerTls`, as in a service mesh that protects their port 8401.
 insecurePeers: false

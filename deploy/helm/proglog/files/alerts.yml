@@ -255,8 +255,8 @@ groups:
           summary: "The last backup on {{ $labels.instance }} has failed"
           description: "`journalctl -u proglog-backup` says why."
       - alert: ProglogStandbyBehind
-        # From `backup --follow --metrics-addr`. During the first copy the age is +Inf. The age of a standby that is down
-        # keeps growing for a week, unless its job has as many standbys as before, as when a pod gets a new address.
+        # From `backup --follow --metrics-addr`. During the first copy the age is +Inf. A stopped standby's age keeps
+        # growing for a week, unless its job has as many standbys as before, as when a pod gets a new address.
         expr: >-
           (proglog_backup_age_seconds or (
             time() - last_over_time((timestamp(proglog_backup_age_seconds) - proglog_backup_age_seconds)[1w:1m])

@@ -136,7 +136,7 @@ bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- end -}}
 {{- end }}
 
-{{/* Rejects `required` if installed pods share a Kubernetes node. One whose volume is tied to it could never return. */}}
+{{/* Rejects `required` if installed pods share a Kubernetes node. One with a local volume could never return. */}}
 {{- define "proglog.checkPlacement" -}}
 {{- if eq .Values.podAntiAffinity "required" -}}
 {{- $podOfHost := dict -}}
