@@ -133,14 +133,12 @@ spec:
       # Not a hard spread constraint: once a Kubernetes node is added, that keeps pods from returning to local volumes.
       affinity:
         podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels:
-                    app.kubernetes.io/name: "proglog"
-                    app.kubernetes.io/instance: "proglog"
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: "proglog"
+                  app.kubernetes.io/instance: "proglog"
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -174,8 +172,12 @@ spec:
             - --advertise-peer=$(POD_NAME).proglog-peers.$(POD_NAMESPACE).svc:8401
             - --advertise-http=$(POD_NAME).proglog-peers.$(POD_NAMESPACE).svc:8080
             - --advertise-grpc=$(POD_NAME).proglog-peers.$(POD_NAMESPACE).svc:8400
-            # Missing: TLS for clients, authentication, TLS between the nodes.
             - --insecure
+            # Without logins the server checks `Host`. It knows the names without a dot and those in .svc by itself.
+            - --http-name=proglog.$(POD_NAMESPACE)
+            - --http-name=proglog-peers.$(POD_NAMESPACE)
+            - --http-name=$(POD_NAME).proglog-peers
+            - --http-name=$(POD_NAME).proglog-peers.$(POD_NAMESPACE)
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -282,5 +284,3 @@ spec:
 # Show the nodes and any problems:
 #
 #   kubectl -n logs exec proglog-0 -- /proglog cluster status
-#
-# Whoever reaches the pods can use the log, which runs without TLS for clients, authentication, TLS between the nodes.
