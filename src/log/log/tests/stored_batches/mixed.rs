@@ -66,7 +66,7 @@ fn append(log: &Log, random: &mut Random, transaction: u64) {
         1 if n_records == 150 => Sample::plain(&produced, None),
         _ => Sample::of(&produced, None, None),
     };
-    let origin = Origin { producer: None, transaction, keeps_times: true };
+    let origin = Origin { transaction, keeps_times: true, ..Origin::default() };
     let mut results = log.append_with(&mut WriteBuffer::default(), |group| {
         match &sample.compressed {
             Some(stored) => group.add_storable(stored, origin),
