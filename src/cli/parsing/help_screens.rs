@@ -20,9 +20,9 @@ const APPEND: Screen = Screen {
     operands: " [FILE]...",
     flags: &[
         DIR,
-        SERVER,
-        ("topic", "Append to the partitions of this topic"),
         ("log", "Append to this named log"),
+        ("retain-bytes", "Remove the oldest records beyond this size"),
+        ("compress", "Compress what --retain-bytes keeps"),
         ("format", "line, json, raw or base64"),
         ("key", "The key of each record"),
         ("key-separator", "Take each line's key from before this, such as :"),
@@ -30,8 +30,8 @@ const APPEND: Screen = Screen {
         ("expect-offset", "Append only if the first record gets this offset"),
         ("fsync", "always, interval:1s or never"),
         ("print-offsets", "Print each record's offset once it is stored"),
-        ("retain-bytes", "Remove the oldest records beyond this size"),
-        ("compress", "Compress what --retain-bytes keeps"),
+        ("topic", "Append to the partitions of this topic"),
+        SERVER,
     ],
     end: "
 Examples:
@@ -47,11 +47,10 @@ const READ: Screen = Screen {
     operands: " [-- COMMAND...]",
     flags: &[
         DIR,
-        SERVER,
-        ("topic", "Read all partitions of this topic, merged by time"),
         ("log", "Read this named log"),
         ("offset", "start, end, N, -N, A:B or @TIME"),
         ("since", "Only records from this time on: 1h, 22:00, 2026-12-19"),
+        ("until", "Only records before this time"),
         ("tail", "Only the last N matches"),
         ("follow", "Wait for more records at the end"),
         ("format", "value, json, raw, or a template such as '%o %v'"),
@@ -59,7 +58,8 @@ const READ: Screen = Screen {
         ("grep", "Only records whose value matches"),
         ("decode", "Print Avro and Protobuf as JSON"),
         ("cursor", "Start at this cursor, and move it past what is printed"),
-        ("group", "The same for a topic, with a consumer group's offsets"),
+        ("topic", "Read all partitions of this topic, merged by time"),
+        SERVER,
     ],
     end: "
 Examples:

@@ -36,7 +36,7 @@ pub(crate) fn with_help(command: Command, words: &[OsString]) -> Command {
     let command = laid_out(command, width);
     if is_long {
         let template = long_template(&command, width);
-        return compact(command).help_template(template);
+        return compact(with_directory_first(command)).help_template(template);
     }
     let text = short_text(&command, width);
     let mut command = command.override_help(text);
@@ -46,6 +46,18 @@ pub(crate) fn with_help(command: Command, words: &[OsString]) -> Command {
         }
     }
     command
+}
+
+/// Moves `--dir` from the global options to the top, in the help of the commands that newcomers start with.
+fn with_directory_first(mut root: Command) -> Command {
+    let dir = root.get_arguments().find(|flag| flag.get_id() == "dir").cloned();
+    let dir = dir.map(|flag| flag.help_heading(None::<&str>).display_order(0));
+    for name in ["append", "read", "dump-index", "verify", "serve"] {
+        if root.find_subcommand(name).is_some() {
+            root = root.mut_subcommand(name, |command| command.args(dir.clone()));
+        }
+    }
+    root
 }
 
 fn about(command: &Command) -> String {

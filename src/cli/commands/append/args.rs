@@ -21,12 +21,12 @@ const EXAMPLES: &str = "\
 Examples:
   echo hello | proglog append
   proglog append access.log                       each line is a record
+  ./service | proglog append --retain-bytes 1GiB --compress
   proglog append --format raw photo.jpg           the file is one record
   proglog append -k user-7 -H source:web < lines
   proglog read --format json | proglog --dir copy append --format json
   echo order-7:tea | proglog append --topic orders -K :
   echo order-7: | proglog append --topic orders -K : -Z      deletes the key
-  ./service | proglog append --retain-bytes 1GiB --compress
   tail -f app.log | proglog append --server localhost:8400
 
 A line ends with its delimiter alone: a carriage return before it belongs to the record. The last line
@@ -68,19 +68,6 @@ pub(crate) struct AppendArgs {
     #[arg(skip)]
     pub(crate) meant_record: Option<String>,
 
-    /// Append to the partitions of this topic
-    #[arg(short, long, value_name = "NAME", value_parser = LogName::parse_topic)]
-    pub(crate) topic: Option<LogName>,
-
-    /// With --topic: the partition of all records; or `key`, to ignore the partitions that records name
-    #[arg(short, long, value_name = "N|key", requires = "topic")]
-    #[arg(value_parser = PartitionChoice::parse)]
-    pub(super) partition: Option<PartitionChoice>,
-
-    /// With --topic: how a key chooses its partition [default: murmur2, but fail if the newest keys fit only another]
-    #[arg(long, env = "PROGLOG_PARTITIONER", value_enum)]
-    pub(super) partitioner: Option<Partitioner>,
-
     /// The format of the input
     #[arg(long, env = "PROGLOG_FORMAT", value_enum, default_value = "line")]
     pub(super) format: InputFormat,
@@ -89,26 +76,35 @@ pub(crate) struct AppendArgs {
     #[arg(long, env = "PROGLOG_DELIMITER", value_name = "BYTE", value_parser = parse_delimiter)]
     pub(super) delimiter: Option<u8>,
 
+    // The help has the headings in this order. That of a group holds for all later flags without one of their own.
+    #[command(flatten)]
+    pub(super) rotation: RotationArgs,
+
     /// Key of each record (with --format json: of those without one)
     #[arg(short, long, env = "PROGLOG_KEY")]
+    #[arg(help_heading = "Keys, times and headers")]
     pub(super) key: Option<OsString>,
 
     /// The same for a binary key, in hex digits
     #[arg(long, value_name = "HEX", value_parser = parse_hex, conflicts_with = "key")]
+    #[arg(help_heading = "Keys, times and headers")]
     pub(super) key_hex: Option<Box<[u8]>>,
 
     /// Take each line's key from before the first SEPARATOR, such as : or \t
     ///
     /// A line without the separator is only a value. Blank lines are skipped.
     #[arg(short = 'K', long, value_name = "SEPARATOR", value_parser = parse_separator)]
+    #[arg(help_heading = "Keys, times and headers")]
     pub(super) key_separator: Option<Box<[u8]>>,
 
     /// Store an empty value as null, which deletes its key in a compacted topic
     #[arg(short = 'Z', long)]
+    #[arg(help_heading = "Keys, times and headers")]
     pub(super) empty_as_null: bool,
 
     /// Which time the records get; `now` ignores `timestamp` and `created_ms` in the input
     #[arg(long, value_enum, value_name = "SOURCE", default_value = "input")]
+    #[arg(help_heading = "Keys, times and headers")]
     pub(super) timestamp: TimestampSource,
 
     /// How far in the future the timestamp of a record may be, in a directory
@@ -121,6 +117,7 @@ pub(crate) struct AppendArgs {
         default_value = "1h"
     )]
     #[arg(value_parser = parse_duration)]
+    #[arg(help_heading = "Keys, times and headers")]
     pub(super) max_timestamp_ahead: Duration,
 
     /// Header of each record (with --format json: of those without any), also as NAME=VALUE; repeatable
@@ -128,43 +125,62 @@ pub(crate) struct AppendArgs {
     /// The name ends at the first : or =. Write those in a name as \: and \=.
     #[arg(short = 'H', long, env = "PROGLOG_HEADER", value_name = "NAME:VALUE")]
     #[arg(value_parser = |text: &str| parse_header(text.as_bytes()))]
+    #[arg(help_heading = "Keys, times and headers")]
     pub(super) header: Vec<Header>,
 
     /// Append only if the first record gets this offset, else exit with 5
     #[arg(long, env = "PROGLOG_EXPECT_OFFSET", value_name = "N")]
+    #[arg(help_heading = "Offsets")]
     pub(super) expect_offset: Option<u64>,
 
     /// Start a new log at this offset, as for a copy of a log whose oldest records are gone
     ///
     /// If the log has records already, the next one has to get this offset, else the exit code is 5.
     #[arg(long, env = "PROGLOG_FIRST_OFFSET", value_name = "N")]
+    #[arg(help_heading = "Offsets")]
     pub(super) first_offset: Option<u64>,
 
-    #[command(flatten)]
+    /// Print the offset of each record, one per line, once it is acknowledged; with --topic, after its partition
+    #[arg(long)]
+    #[arg(help_heading = "Offsets")]
+    pub(super) print_offsets: bool,
+
+    #[command(flatten, next_help_heading = "Syncs and sizes")]
     pub(super) log: LogArgs,
 
     /// Maximum number of records in one write to a log or a partition
     #[arg(long, env = "PROGLOG_BATCH_RECORDS", value_name = "N", default_value = "10000")]
     #[arg(value_parser = parse_positive)]
+    #[arg(help_heading = "Syncs and sizes")]
     pub(super) batch_records: u64,
 
     /// Maximum size of one write; a single larger record is still written
     #[arg(long, env = "PROGLOG_BATCH_BYTES", value_name = "SIZE", default_value = "1MiB")]
     #[arg(value_parser = parse_bytes)]
+    #[arg(help_heading = "Syncs and sizes")]
     pub(super) batch_bytes: u64,
 
     /// How long a batch that isn't full waits for more input from a pipe or a terminal
     #[arg(long, env = "PROGLOG_LINGER", value_name = "DURATION", default_value = "0s")]
     #[arg(value_parser = parse_duration)]
+    #[arg(help_heading = "Syncs and sizes")]
     pub(super) linger: Duration,
 
-    /// Print the offset of each record, one per line, once it is acknowledged; with --topic, after its partition
-    #[arg(long)]
-    pub(super) print_offsets: bool,
+    /// Append to the partitions of this topic
+    #[arg(short, long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    #[arg(help_heading = "Topics")]
+    pub(crate) topic: Option<LogName>,
 
-    // A heading in the help holds for all arguments after it, so these two groups come last.
-    #[command(flatten)]
-    pub(super) rotation: RotationArgs,
+    /// With --topic: the partition of all records; or `key`, to ignore the partitions that records name
+    #[arg(short, long, value_name = "N|key", requires = "topic")]
+    #[arg(value_parser = PartitionChoice::parse)]
+    #[arg(help_heading = "Topics")]
+    pub(super) partition: Option<PartitionChoice>,
+
+    /// With --topic: how a key chooses its partition [default: murmur2, but fail if the newest keys fit only another]
+    #[arg(long, env = "PROGLOG_PARTITIONER", value_enum)]
+    #[arg(help_heading = "Topics")]
+    pub(super) partitioner: Option<Partitioner>,
 
     #[command(flatten, next_help_heading = "Appending to a server")]
     pub(crate) server: ServerArgs,

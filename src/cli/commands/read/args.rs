@@ -101,14 +101,6 @@ pub(crate) struct ReadArgs {
     #[arg(id = "log", long = "log", env = "PROGLOG_LOG", value_name = "NAME", value_parser = LogChoice::parse)]
     log_choices: Vec<LogChoice>,
 
-    /// Read all partitions of this topic, merged by time
-    #[arg(short, long, env = "PROGLOG_TOPIC", value_name = "NAME")]
-    #[arg(value_parser = LogName::parse_topic)]
-    pub(crate) topic: Option<LogName>,
-
-    #[command(flatten)]
-    pub(crate) partition: PartitionArgs,
-
     /// Print only each key's newest record, unless it deletes the key; records without a key count as one key
     #[arg(long)]
     pub(super) latest: bool,
@@ -165,12 +157,20 @@ pub(crate) struct ReadArgs {
     #[arg(last = true, value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
 
-    // A heading in the help holds for all arguments after it, so these two groups come last.
-    #[command(flatten, next_help_heading = "Reading from a server")]
-    pub(crate) server: ServerArgs,
-
+    // The heading of a group holds for all later flags without one of their own, so these groups come last.
     #[command(flatten)]
     pub(super) decoding: DecodeArgs,
+
+    /// Read all partitions of this topic, merged by time
+    #[arg(short, long, env = "PROGLOG_TOPIC", value_name = "NAME")]
+    #[arg(value_parser = LogName::parse_topic, help_heading = "Topics")]
+    pub(crate) topic: Option<LogName>,
+
+    #[command(flatten, next_help_heading = "Topics")]
+    pub(crate) partition: PartitionArgs,
+
+    #[command(flatten, next_help_heading = "Reading from a server")]
+    pub(crate) server: ServerArgs,
 
     /// The logs that are read, unless a topic is.
     #[arg(skip)]
