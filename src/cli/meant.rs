@@ -56,17 +56,20 @@ fn check_topic(cli: &Cli) -> Result<(), Failure> {
     let Some(topic) = env::var_os("PROGLOG_TOPIC").filter(|topic| !topic.is_empty()) else {
         return Ok(());
     };
-    let follows_or_covers_it =
-        matches!(cli.command, Command::Read(_)) || !cli.command.keeps_to_one_log();
-    if follows_or_covers_it || cli.names_log {
-        return Ok(());
-    }
-    Err(Failure::usage("PROGLOG_TOPIC names a topic, but only `read` follows that variable").hint(
-        format!(
-            "add `--topic {}` for that topic, or `--log @default` for the default log",
-            quoted(&topic)
-        ),
-    ))
+    let topic = quoted(&topic);
+    let hint = match &cli.command {
+        Command::Bench(args) if args.has_server() => {
+            "`bench` uses a server's default log; to do that, put `PROGLOG_TOPIC=` before the command".to_owned()
+        }
+        Command::Read(_) => return Ok(()),
+        command if cli.names_log || !command.keeps_to_one_log() => return Ok(()),
+        Command::Append(args) if args.rotates() => {
+            format!("add `--log {topic}` for that log, or `--log @default` for the default one")
+        }
+        _ => format!("add `--topic {topic}` for that topic, or `--log @default` for the default log"),
+    };
+    Err(Failure::usage("PROGLOG_TOPIC names a topic, but only `read` follows that variable")
+        .hint(hint))
 }
 
 /// Refuses the name of a topic with several partitions, if the command would take it for the first of them.

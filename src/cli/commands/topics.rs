@@ -152,7 +152,7 @@ fn advise(failure: Failure, topic: &LogName) -> Failure {
     match missing().filter(|_| failure.code == StableCode::TopicHasHole) {
         Some(log) => failure.hint(format!(
             "`proglog topics describe {topic}` shows them, and `proglog logs create {}` fills the hole",
-log.alone()
+            log.alone()
         )),
         None => failure,
     }
