@@ -389,7 +389,7 @@ fn deleted_records_of_a_compacted_topic_need_consent_only_if_some_were_never_cop
         back_up(&dir, &copy).success();
         fill(&mut kafka, TOPIC, 10..12);
         assert_eq!(kafka.delete_records(TOPIC, before), Ok(before));
-        block_on(broker.0.run(0, "topics set t --compact")).expect("set");
+        block_on(broker.0.run(0, "topics set t --compact --yes")).expect("set");
         back_up(&dir, &copy).success();
         assert_eq!(undelete(&copy, "--quiet").exit, Some(exit));
     }

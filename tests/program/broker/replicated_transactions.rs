@@ -164,7 +164,7 @@ fn read_damaged(is_compacted: bool) -> String {
     // A pass would remove the aborted record.
     let (servers, leader) = start_cluster(&[STEADY, "--compact-delay=1h", "--no-repair"]);
     let [hurt, _] = others(leader);
-    let set = format!("logs set {TOPIC} --compact={is_compacted}");
+    let set = format!("logs set {TOPIC} --compact={is_compacted} --yes");
     block_on(servers.run(leader, &set)).expect("a setting");
     let mut producer = Transactional::start(&servers.kafka[leader], "app");
     let aborted = run(&mut producer, "secret", false);

@@ -162,13 +162,13 @@ fn a_limit_from_before_the_upgrade_keeps_a_segment_until_it_is_lowered() {
     produce(&broker, 50, 2);
     until_tick("a warning", || broker.0.said(0).contains("lower that limit").then_some(()));
     for limit in ["1MiB", "2MiB"] {
-        run(&broker, &format!("topics set {TOPIC} --retain-bytes {limit}"));
+        run(&broker, &format!("topics set {TOPIC} --retain-bytes {limit} --yes"));
         assert_eq!(start_after_retention(&broker), 0, "{limit}");
     }
     broker.kill_and_restart();
     assert_eq!(start_after_retention(&broker), 0);
     assert!(run(&broker, &format!("topics describe {TOPIC}")).contains("the limit is old"));
-    run(&broker, &format!("topics set {TOPIC} --retain-bytes 1500KiB"));
+    run(&broker, &format!("topics set {TOPIC} --retain-bytes 1500KiB --yes"));
     assert_eq!(size_limit(&broker)["old"], false);
     until_tick("the limit applies", || (start_of(&broker) > 0).then_some(()));
 }
@@ -219,7 +219,7 @@ fn records_that_waited_for_compaction_do_not_count_once_it_is_put_off() {
         let mut broker = start(&["--retain-bytes=1MiB"], &settings);
         produce_plain(&mut broker.connect(), 9);
         start_after_retention(&broker);
-        run(&broker, &format!("topics set {TOPIC} {change}"));
+        run(&broker, &format!("topics set {TOPIC} {change} --yes"));
         start_after_retention(&broker);
         broker.kill_and_restart();
         produce_plain(&mut broker.connect(), 9);
@@ -269,7 +269,7 @@ fn removing_the_servers_compression_affects_only_later_records() {
 #[ignore = "slow; .ci/run runs it"]
 fn turning_compression_off_affects_only_later_records_even_if_the_limit_is_set_with_it() {
     check_end_of_compression(start(&[], "--compress"), |broker| {
-        run(broker, &format!("topics set {TOPIC} --compress=false --retain-bytes 1MiB"));
+        run(broker, &format!("topics set {TOPIC} --compress=false --retain-bytes 1MiB --yes"));
     });
 }
 
@@ -280,7 +280,7 @@ fn a_limit_counts_all_records_of_a_log_whose_compression_has_ended_before() {
     produce_plain(&mut broker.connect(), 9);
     for change in ["--compress=false", "--retain-bytes 1MiB"] {
         start_after_retention(&broker);
-        run(&broker, &format!("topics set {TOPIC} {change}"));
+        run(&broker, &format!("topics set {TOPIC} {change} --yes"));
     }
     assert_eq!(counted_and_waiting(&broker.0, 0), [9, 0]);
 }

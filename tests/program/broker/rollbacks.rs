@@ -76,7 +76,7 @@ fn the_log_of_a_new_directory_names_no_other_version() {
     replace_topic(&broker.0, "replaced");
     restart_without_flag(&mut broker.0, 0);
     assert_eq!(broker.connect().delete_records(TOPIC, 1), Ok(1));
-    let limit = format!("topics set {TOPIC} --compress --retain-bytes 1MiB");
+    let limit = format!("topics set {TOPIC} --compress --retain-bytes 1MiB --yes");
     block_on(broker.0.run(0, &limit)).expect("set");
     broker.kill_and_restart();
     assert!(broker.0.end(0, Signal::TERM));

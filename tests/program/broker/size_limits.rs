@@ -34,7 +34,7 @@ fn check_limits(servers: &Servers, number: usize) {
     assert_keeps(servers, number, "@default", 4);
     assert_keeps(servers, number, TOPIC, 4);
     assert_keeps(servers, number, "least", 5);
-    block_on(servers.run(number, &format!("topics set least --retain-bytes {LIMIT}")))
+    block_on(servers.run(number, &format!("topics set least --retain-bytes {LIMIT} --yes")))
         .expect("set");
     assert_keeps(servers, number, "least", 4);
 }

@@ -101,7 +101,7 @@ fn maintenance_of_a_directory_keeps_its_evicted_records() {
         "--log t repair --yes --accept-loss",
         "--log t append input",
         "pack --compress",
-        "logs set t --retain-age 30d",
+        "logs set t --retain-age 30d --yes",
         "logs create other",
         "logs delete other --yes",
         "transactions list",
@@ -146,14 +146,18 @@ fn a_server_truncates_evicted_records_by_offset_and_by_time() {
 #[test]
 fn a_log_with_evicted_records_is_never_compacted() {
     let mut server = Server::with_evicted();
-    for words in ["logs set t --compact", "topics set t --compact"] {
+    for words in ["logs set t --compact --yes", "topics set t --compact --yes"] {
         assert_fails(server.on_server(words), exit::USAGE, "only in a bucket");
     }
     server.stop();
-    assert_fails(server.on_directory("logs set t --compact"), exit::USAGE, "only in a bucket");
+    assert_fails(
+        server.on_directory("logs set t --compact --yes"),
+        exit::USAGE,
+        "only in a bucket",
+    );
     server.start_again();
     server.on_server("--log t truncate --before 10").success();
-    server.on_server("logs set t --compact").success();
+    server.on_server("logs set t --compact --yes").success();
 }
 
 #[test]

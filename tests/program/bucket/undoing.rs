@@ -130,7 +130,7 @@ fn records_that_have_expired_since_do_not_make_a_state_early_enough() {
     server.on_server("topics create t").success();
     server.append(0..10);
     let time = save(&server);
-    server.on_server("topics set t --retain-age 1h").success();
+    server.on_server("topics set t --retain-age 1h --yes").success();
     until("the records have expired", || {
         // A read fails if retention overtakes it.
         let read = server.on_server("read --topic t");

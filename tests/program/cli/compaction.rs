@@ -81,7 +81,7 @@ fn latest_prints_the_newest_record_of_each_live_key() {
         assert_eq!(read("--log prices --latest --grep [13]"), "2:plum=3\n");
         place.run_with(&format!("--log prices~1 append --key plum{to}"), b"7\n").success();
         assert_eq!(read("--topic prices --latest"), "3:fig=4\n5:lime=\n0:plum=7\n");
-        place.run(&format!("topics set prices --compact{to}")).success();
+        place.run(&format!("topics set prices --compact --yes{to}")).success();
         assert_eq!(read("--topic prices --latest"), "3:fig=4\n5:lime=\n0:plum=7\n");
 
         place.run_with(&format!("append{to}"), b"a\nb\nc\n").success();

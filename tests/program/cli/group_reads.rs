@@ -101,7 +101,7 @@ fn a_closed_pipe_commits_nothing() {
     let place = Place::new();
     fill(&place, "");
     // This is more than a pipe holds, so the write fails whenever the pipe is closed.
-    place.run_with("--log t append", &vec![b'x'; 2 << 20]).success();
+    place.run_with("--log t~0 append", &vec![b'x'; 2 << 20]).success();
     let mut child = place.start(READ);
     drop(child.stdout.take());
     wait(&mut child);
@@ -156,7 +156,7 @@ fn a_member_who_joins_ends_each_read_and_starts_at_the_last_commit() {
     let to = format!(" --server {}", broker.0.grpc[0]);
     let read = format!("read --topic t --group {GROUP}{to}");
     let mut consumer = Consumer::new(broker.address());
-    place.run_with(&format!("--log t append{to}"), b"a").success();
+    place.run_with(&format!("--log t~0 append{to}"), b"a").success();
     let mut tailing = place.start(&format!("{read} --follow"));
     until("the commit", || (consumer.committed() == 1).then_some(()));
     assert_eq!(next_line(&mut tailing), "a\n");
@@ -172,7 +172,7 @@ fn a_member_who_joins_ends_each_read_and_starts_at_the_last_commit() {
     fs::remove_file(place.log().with_file_name("worker")).expect("removed");
     assert_fails(finish(working), 5, "the commit has failed");
     assert_fails(finish(tailing), 5, "stop its consumers");
-    place.run_with(&format!("--log t append{to}"), b"c").success();
+    place.run_with(&format!("--log t~0 append{to}"), b"c").success();
     let late = place.run(&read);
     assert_eq!((late.exit, &*late.stdout), (Some(5), ""));
     assert_eq!(consumer.committed(), 1);
@@ -198,7 +198,7 @@ fn a_run_without_new_records_renews_the_time_from_which_the_group_expires() {
     fill(&place, "");
     let cursor_after_a_run = || {
         place.run(READ).success();
-        place.run("--log t cursors list --output json").success()
+        place.run("--log t~0 cursors list --output json").success()
     };
     let first = cursor_after_a_run();
     until("a newer time", || (cursor_after_a_run() != first).then_some(()));

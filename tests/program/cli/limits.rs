@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::cli::http::call;
 use crate::cli::logs::{assert_fails, in_both_modes};
 use crate::cli::support::Place;
 
@@ -20,7 +21,7 @@ fn fill(place: &Place, to: &str) {
     let lines = br#"{"text":"old","key":"a","timestamp":"2020-01-01T00:00:00Z"}
 {"text":"new","key":"a"}
 "#;
-    for log in ["t", "t~1"] {
+    for log in ["t~0", "t~1"] {
         place.run_with(&format!("append --log {log} --format json{to}"), lines).success();
     }
 }
@@ -74,24 +75,63 @@ fn a_dry_run_says_what_a_limit_would_remove_and_changes_nothing() {
 }
 
 #[test]
-fn a_change_of_a_limit_says_what_it_will_remove_without_asking() {
+fn a_change_that_may_remove_records_needs_a_confirmation() {
     in_both_modes(|place, to| {
         fill(place, to);
-        let notes = |change: &str| {
-            let output = place.run(&format!("{change}{to}"));
-            assert_eq!(output.exit, Some(0), "{}", output.stderr);
-            output.stderr
-        };
+        let run = |change: &str| place.run(&format!("{change}{to}"));
+        let described = || document(place, &format!("topics describe t{to}"));
+        let before = described();
+        for (change, said) in [
+            ("topics set t --retain-age 6m --partitions 3", "6 minutes: at present 2 of 4 offsets"),
+            ("logs set t~0 --retain-age 6m", "of log t~0 that are older"),
+            ("logs set t --retain-bytes 1B", "about 4 of 4 offsets"),
+            ("topics set t --compact", "at present up to 4 offsets"),
+        ] {
+            assert_fails(run(change), 2, said);
+        }
+        assert_eq!(described(), before);
+
+        // These limits remove nothing now, stay, or rise.
+        for change in ["--retain-age 36500d", "--retain-bytes 1MiB", "--retain-age unlimited"] {
+            run(&format!("topics set t {change}")).success();
+        }
+        assert_eq!(run("topics set t --segment-bytes 1MiB").stderr, "");
+        run("topics set t --compact --compact-min-lag 36500d --retain-deletes 2d --yes").success();
+        for change in ["--compact", "--compact-min-lag 36501d", "--retain-deletes 2d"] {
+            run(&format!("topics set t {change}")).success();
+        }
+        for change in ["--compact-min-lag 1h", "--retain-deletes 1d"] {
+            assert_fails(run(&format!("topics set t {change}")), 2, "add --yes");
+        }
+        run("topics set t --compact=false").success();
+
         let said = "retention will remove the records of topic t that are older than 6 minutes: at present 2 of 4";
-        assert_says(&notes("topics set t --retain-age 6m"), said);
-        assert_says(&notes("logs set t --retain-bytes 1MiB"), "will remove the oldest records");
+        assert_says(&run("topics set t --retain-age 6m --yes").stderr, said);
         for command in ["topics", "logs"] {
-            let changed = document(place, &format!("{command} set t --retain-age 5m{to}"));
+            let changed = document(place, &format!("{command} set t --retain-age 7m{to}"));
             assert_eq!(changed["removals"][0]["setting"], "retain_age");
         }
-        assert_eq!(notes("topics set t --segment-bytes 1MiB"), "");
-        assert_eq!(notes("topics set t --retain-age unlimited"), "");
+
+        run("topics create empty").success();
+        run("topics set empty --compact --retain-age 1s").success();
     });
+}
+
+#[test]
+fn http_gives_the_same_forecast() {
+    let place = Place::new();
+    fill(&place, "");
+    let server = place.serve();
+    for (flags, body, needs_confirmation) in [
+        ("--retain-age 6m", r#"{"retain_age":"6m"}"#, true),
+        ("--retain-age 36500d", r#"{"retain_age":"36500d"}"#, false),
+        ("--compact", r#"{"compact":true}"#, true),
+    ] {
+        let of_http = call(server.http, "POST /v1/topics/t/forecast", &[], body, 200);
+        let words = format!("topics set t {flags} --dry-run --server {}", server.grpc);
+        assert_eq!(of_http["removals"], document(&place, &words)["removals"]);
+        assert_eq!(of_http["needs_confirmation"], needs_confirmation);
+    }
 }
 
 #[test]
@@ -118,6 +158,7 @@ fn a_forecast_gives_no_figures_for_a_log_that_cannot_be_read() {
     for limit in ["--retain-age 6m", "--retain-bytes 1MiB"] {
         let said = place.run(&format!("topics set t {limit} --dry-run")).success();
         assert!(said.contains("retention would remove") && !said.contains("at present"), "{said}");
+        assert_fails(place.run(&format!("topics set t {limit}")), 2, "add --yes");
     }
 }
 
@@ -126,15 +167,18 @@ fn a_change_that_lets_the_servers_limit_apply_names_it() {
     let place = Place::new();
     place.run("topics create kept --retain-age unlimited").success();
     place.run("topics create table --compact").success();
+    for topic in ["kept", "table"] {
+        let old = br#"{"text":"old","key":"a","timestamp":"2020-01-01T00:00:00Z"}"#;
+        place.run_with(&format!("append --topic {topic} --format json"), old).success();
+    }
     let changes = ["topics set kept --retain-age default", "logs set table --compact=false"];
     for change in changes {
-        let said = place.run(&format!("{change} --dry-run")).success();
-        assert_says(&said, "beyond any --retain-age of the server");
+        assert_fails(place.run(change), 2, "beyond any --retain-age of the server");
     }
     let server = place.serve_with("--retain-age 36h");
     for change in changes {
-        let said = place.run(&format!("{change} --server {}", server.grpc)).stderr;
-        assert_says(&said, "older than 36 hours (the server's limit)");
+        let refused = place.run(&format!("{change} --server {}", server.grpc));
+        assert_fails(refused, 2, "older than 36 hours (the server's limit): at present 1 of 1");
     }
 }
 

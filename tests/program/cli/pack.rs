@@ -171,7 +171,7 @@ fn a_server_purges_delete_markers_and_retention_removes_packs() {
     let input = b"{\"key\":\"once\",\"value\":null}\n{\"key\":\"k2\",\"text\":\"last\"}\n";
     place.run_with(&format!("append --format json {log}"), input).success();
     wait_for_packer(|| offsets(&place, &log) == "298 299 302 ");
-    place.run(&format!("logs set prices --retain-age 1s{to}")).success();
+    place.run(&format!("logs set prices --retain-age 1s --yes{to}")).success();
     wait_for_packer(|| place.run(&format!("info {log}")).success().contains("lowest offset: 303"));
 }
 
@@ -214,7 +214,7 @@ fn a_follower_does_not_count_truncated_records_as_compacted() {
     fill(&place, to);
     fill(&place, to);
     assert!(run("--log prices truncate --before 301").contains("starts at offset 301"));
-    run("logs set prices --compact --compact-max-lag 1s");
+    run("logs set prices --compact --compact-max-lag 1s --yes");
     for follower in
         [format!("--server {}", servers.grpc[1]), format!("--dir {}", servers.log_dir(1).display())]
     {

@@ -90,7 +90,7 @@ fn overfull(settings: &str) -> Place {
     let place = Place::new();
     place.run("logs create app --segment-bytes 16KiB").success();
     place.run_with("append --log app --fsync never", requests(0..2000).as_bytes()).success();
-    let said = place.run(&format!("logs set app {settings}")).stderr;
+    let said = place.run(&format!("logs set app {settings} --yes")).stderr;
     assert!(said.contains("--rotate"), "{said}");
     place
 }
@@ -198,7 +198,7 @@ fn a_running_pipe_follows_the_catalog() {
     assert!(said.contains("--rotate"), "{said}");
 
     // The one segment is too large for the new limit.
-    place.run("logs set app --retain-bytes 64KiB").success();
+    place.run("logs set app --retain-bytes 64KiB --yes").success();
     let sealed = || place.run("info --log app --output json").success().contains(r#""segments":2"#);
     poll_until("the segment is sealed", PAUSE, sealed);
     pipe.store(&place, " --log app", &requests(15_000..16_000));
@@ -215,7 +215,7 @@ fn nothing_is_removed_once_the_log_is_compacted_or_the_catalog_is_unreadable() {
         let mut pipe = Pipe(place.start(&format!("append --log app --rotate {SMALL}")));
         pipe.store(&place, " --log app", &requests(0..1));
         if reason.contains("compacted") {
-            place.run("logs set app --compact").success();
+            place.run("logs set app --compact --yes").success();
         } else {
             fs::write(place.log().join("logs/new"), "garbage").expect("written");
             fs::rename(place.log().join("logs/new"), place.log().join("logs/catalog"))

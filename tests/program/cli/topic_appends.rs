@@ -215,15 +215,3 @@ fn a_topic_is_truncated_by_time_or_emptied_up_to_its_holds() {
         assert_eq!(n_records(), 0);
     });
 }
-
-#[test]
-fn the_topic_in_the_environment_is_only_for_reading() {
-    let place = Place::new();
-    place.run("topics create t").success();
-    place.run_with("append --topic t", b"kept\n").success();
-    for words in ["append", "truncate --before end"] {
-        let output = place.command(words.split(' ')).env("PROGLOG_TOPIC", "t").output();
-        RunOutput::of(output.expect("proglog runs")).success();
-    }
-    assert_eq!(place.run("read --topic t").success(), "kept\n");
-}

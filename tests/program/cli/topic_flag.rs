@@ -48,17 +48,28 @@ fn no_default_for_a_topic_narrows_a_backup_or_a_pack() {
 }
 
 #[test]
+fn a_command_that_would_ignore_the_topic_in_the_environment_is_refused() {
+    let place = two_topics();
+    place.run_with("append", b"default").success();
+    let run = |words: &str| run_with_variable(&place, "PROGLOG_TOPIC", "a", words);
+    for words in ["append", "dump-index", "info", "cursors list", "truncate --before end"] {
+        assert_fails(run(words), 2, "add `--topic a` for that topic");
+        run(&format!("{words} --topic b")).success();
+    }
+    assert_fails(run("append --rotate"), 2, "add `--log a` for that log");
+    assert_fails(run("bench append --server 127.0.0.1:0"), 2, "PROGLOG_TOPIC=");
+    run("append --log @default").success();
+    run("verify").success();
+    run_with_variable(&place, "PROGLOG_TOPIC", "", "append").success();
+    assert_eq!(run("read").success(), "record\n");
+    assert_eq!(place.run("read").success(), "default\n");
+}
+
+#[test]
 fn a_variable_that_only_the_counterpart_follows_gets_a_note() {
     let place = two_topics();
     place.run_with("append", b"default").success();
     for (variable, value, words, has_note) in [
-        ("PROGLOG_TOPIC", "a", "append", true),
-        ("PROGLOG_TOPIC", "a", "dump-index", true),
-        ("PROGLOG_TOPIC", "a", "info", true),
-        ("PROGLOG_TOPIC", "a", "cursors list", true),
-        ("PROGLOG_TOPIC", "a", "append -t b", false),
-        ("PROGLOG_TOPIC", "a", "read", false),
-        ("PROGLOG_TOPIC", "", "append", false),
         ("PROGLOG_RETAIN_AGE", "1d", "append", true),
         ("PROGLOG_RETAIN_BYTES", "1GiB", "append", true),
         ("PROGLOG_RETAIN_BYTES", "1GiB", "read", false),

@@ -76,7 +76,7 @@ fn a_hint_names_the_log_of_a_partition() {
         let follow = |words: &str| follow_hint(place, &format!("{words}{to}"));
         fill(place, to);
         for (words, records) in [
-            ("--log t~0 read", "c\n"),
+            ("read --topic t~0", "c\n"),
             ("--log t-0 read", "c\n"),
             ("read --log=t-1", "d\n"),
             ("read --log t~01", "d\n"),
@@ -103,7 +103,7 @@ fn no_hint_turns_a_destructive_command_against_another_name() {
         fill(place, to);
         for words in [
             "topics delete t-1 --yes",
-            "logs delete t~0 --yes",
+            "topics delete t~0 --yes",
             "truncate --topic t-2 --before end",
             "truncate --log t-2 --before end",
         ] {

@@ -17,7 +17,7 @@ fn append(place: &Place, to: &str, log: &str, lines: &str) {
 /// Creates the topic `t` with three partitions. The values are in the order of their times.
 pub(crate) fn fill(place: &Place, to: &str) {
     place.run(&format!("topics create t --partitions 3 --retain-age 7d{to}")).success();
-    for (log, lines) in [("t~2", "a\nb\n"), ("t", "c\n"), ("t~1", "d\n"), ("t~2", "e\n")] {
+    for (log, lines) in [("t~2", "a\nb\n"), ("t~0", "c\n"), ("t~1", "d\n"), ("t~2", "e\n")] {
         append(place, to, log, lines);
     }
 }
@@ -124,9 +124,14 @@ fn settings_and_backups_cover_all_partitions_unless_one_is_named() {
         let ages = of_logs(place, target(to), "/settings/retain_age");
         assert_eq!(ages, json!(["8d", null, "9d", "8d"]));
         assert_notes(run("topics list"), "the settings of t~1 differ");
+        run("logs set t~0 --retain-age 10d").success();
+        let ages = of_logs(place, target(to), "/settings/retain_age");
+        assert_eq!(ages, json!(["10d", null, "9d", "8d"]));
         for (copy, flags, names) in [
             ("all", "--log t", json!(["t", "t~1", "t~2"])),
             ("one", "--log t~2", json!(["t~2"])),
+            ("first", "--log t~0", json!(["t"])),
+            ("rest", "--log t --exclude t~0", json!(["t~1", "t~2"])),
             ("most", "--log t --exclude t~1", json!(["t", "t~2"])),
             ("others", "--exclude t", json!(["t2"])),
         ] {
@@ -168,11 +173,11 @@ fn a_restore_renews_the_offsets_of_groups_and_no_other_cursor() {
     let place = Place::new();
     fill(&place, "");
     place.run("groups reset group --topic t --to end --yes").success();
-    place.run("--log t cursors set plain end").success();
+    place.run("--log t~0 cursors set plain end").success();
     place.run("backup copy").success();
     place.run_bare("--dir restored restore copy").success();
     let cursors =
-        |dir| objects(place.run_bare(&format!("--dir {dir} --log t cursors list --output json")));
+        |dir| objects(place.run_bare(&format!("--dir {dir} --log t~0 cursors list --output json")));
     let original = cursors("log");
     assert_eq!(cursors("copy"), original);
     let [group, plain] = &cursors("restored")[..] else { panic!("two cursors") };
@@ -182,24 +187,50 @@ fn a_restore_renews_the_offsets_of_groups_and_no_other_cursor() {
 }
 
 #[test]
-#[ignore = "slow; .ci/run runs it"]
-fn a_command_for_one_log_says_that_the_topic_has_more() {
+fn a_command_for_one_log_refuses_a_topic_with_several_partitions() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));
         fill(place, to);
-        for command in ["read --key k", "cursors list"] {
-            assert_notes(run(&format!("--log t {command}")), "`proglog read --topic t -");
+        let mut commands =
+            vec!["read -q", "cursors list", "append", "truncate --before end", "info", "top -n 1"];
+        if to.is_empty() {
+            commands.extend(["verify", "repair", "dump-index"]);
         }
-        for command in ["append", "truncate --before 0", "info"] {
-            assert_notes(run(&format!("--log t {command}")), "`--topic t` in place of --log");
+        for command in commands {
+            assert_fails(run(&format!("--log t {command}")), 2, "`--log t~0` names its first");
         }
-        run("topics create single").success();
-        for words in ["--log t~1 read", "--log single read", "--log t read --quiet"] {
-            assert_eq!(run(words).stderr, "", "{words}");
-        }
+        assert_fails(run("cursors list --topic t"), 2, "`--log t~0` names its first");
+        assert_fails(run("logs delete t --yes"), 2, "`proglog logs delete t~0 --yes");
+        assert_eq!(run("--log t~0 read").success(), "c\n");
+        assert_fails(run("--log t~0 cursors delete c"), 5, "cursors list --log t~0");
+
+        // The partitions behind a hole count, too.
         run("logs delete t~1 --yes").success();
-        assert_notes(run("--log t read"), "only partition 0");
+        assert_fails(run("--log t read"), 2, "several partitions");
+        run("logs delete t~2 --yes").success();
+        for log in ["t", "t~0"] {
+            assert_eq!(run(&format!("--log {log} read")).success(), "c\n");
+        }
     });
+}
+
+#[test]
+fn a_pipe_keeps_the_first_partition_of_its_topic() {
+    let place = Place::new();
+    place.run("topics create t --partitions 2").success();
+    place.run_with("append --log t --rotate", b"line\n").success();
+    assert_eq!(place.run("read --topic t --format %p:%v").success(), "0:line\n");
+}
+
+#[test]
+fn a_hint_names_the_first_partition_with_its_number() {
+    let place = Place::new();
+    fill(&place, "");
+    assert_fails(place.run("read --topic t --partition 0 --offset 9"), 4, "--log t~0 ");
+    place.run("logs delete t~0 --yes").success();
+    assert_notes(place.run("topics list"), "`proglog logs create t~0 ");
+    place.run("logs create t~0").success();
+    assert_eq!(place.run("topics list").stderr, "");
 }
 
 /// The value of a field in each line of JSON.

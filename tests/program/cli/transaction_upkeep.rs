@@ -41,7 +41,7 @@ fn read(place: &Place) -> String {
 #[test]
 fn neither_an_aborted_nor_an_open_record_supersedes_a_committed_one() {
     let (place, _) = stopped(Scene::new());
-    place.run("logs set t --compact").success();
+    place.run("logs set t --compact --yes").success();
     assert!(place.run("pack").success().contains("2 records removed"));
     assert_eq!(read(&place), "committed\n");
 

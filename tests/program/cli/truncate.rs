@@ -57,18 +57,18 @@ fn a_server_and_a_node_remove_whole_segments_that_no_cursor_holds() {
     }
 }
 
-/// Version 0.1.1 ignored the variable, so scripts that have it set mean their directory.
 #[test]
-fn a_server_in_the_environment_does_not_displace_a_directory() {
+fn a_server_in_the_environment_counts_only_without_a_directory() {
     let served = place_with_orders();
     let serving = served.serve();
     let truncate = |place: &Place| {
         let mut command = place.bare_command("--log orders truncate --before 2".split(' '));
         command.env("PROGLOG_DIR", place.log()).env("PROGLOG_SERVER", serving.grpc.to_string());
-        RunOutput::of(command.output().expect("proglog runs")).success()
+        RunOutput::of(command.output().expect("proglog runs"))
     };
-    assert!(truncate(&place_with_orders()).starts_with("removed 1 segment, 2 records"));
-    assert!(truncate(&Place::new()).ends_with(&format!("offset 2 (server {})\n", serving.grpc)));
+    assert_fails(truncate(&place_with_orders()), 2, "add `--dir ");
+    let said = truncate(&Place::new()).success();
+    assert!(said.ends_with(&format!("offset 2 (server {})\n", serving.grpc)), "{said}");
 }
 
 #[test]
@@ -84,12 +84,12 @@ fn a_topic_is_not_truncated_in_the_default_directory_while_a_server_is_set() {
         let mut command = place.bare_command(format!("{words} {flags}").split_whitespace());
         RunOutput::of(command.env("PROGLOG_SERVER", &server).output().expect("proglog runs"))
     };
-    let hint = format!("add `--server {server}` or `--dir ./proglog-data`");
+    let hint = format!("add `--dir ./proglog-data` for that directory; add `--server {server}`");
     assert_fails(truncate(""), 2, &hint);
     assert_fails(truncate("--hold-bytes 1"), 2, &hint);
+    assert_fails(truncate("--config dir.toml"), 2, &hint);
     assert_fails(place.run_bare(&format!("{words} --config server.toml")), 2, &hint);
     for (flags, meant) in [
-        ("--dry-run --config dir.toml", "directory ./proglog-data"),
         ("--dir ./proglog-data", "directory ./proglog-data"),
         (&*format!("--server {server}"), &*format!("server {server}")),
     ] {
@@ -107,10 +107,10 @@ fn each_removal_says_where_it_has_acted() {
         let meant = to.strip_prefix(" --server ").unwrap_or(&dir);
         for output in ["text", "json"] {
             run("topics create t --partitions 2").success();
-            run("--log t cursors set c start").success();
+            run("--log t~0 cursors set c start").success();
             for words in [
                 "truncate --topic t --before end",
-                "--log t cursors delete c",
+                "--log t~0 cursors delete c",
                 "groups reset g --topic t --to end --yes",
                 "groups delete g --yes",
                 "logs delete t~1 --yes",

@@ -239,7 +239,7 @@ fn a_damaged_catalog_is_the_verdict_although_the_default_log_is_sound() {
 }
 
 #[test]
-fn a_command_that_ignores_the_configured_server_says_so() {
+fn a_command_that_would_ignore_the_configured_server_is_refused() {
     let place = Place::new();
     let server = place.serve();
     place.write("input", "one\n", 0o600);
@@ -250,13 +250,21 @@ fn a_command_that_ignores_the_configured_server_says_so() {
         RunOutput::of(command.stdin(Stdio::null()).output().expect("proglog runs"))
     };
     for command in ["verify", "repair", "dump-index", "pack --compress", "truncate --before 0"] {
-        let said = run(command).stderr;
-        assert!(said.contains("uses the directory ./proglog-data, not the server"), "{said}");
-        assert!(said.contains(&format!("--server {}`", server.grpc)), "{said}");
-        assert!(!run(&format!("{command} --dir proglog-data")).stderr.contains("server"));
+        let refused = run(command);
+        assert_eq!(refused.exit, Some(2), "{command}: {}", refused.stderr);
+        assert!(refused.stderr.contains("add `--dir ./proglog-data`"), "{}", refused.stderr);
+        run(&format!("{command} --dir ./proglog-data")).success();
     }
+
+    let bench = "bench append --records 10 --fsync never";
+    assert_eq!(run("bench append --records 10").exit, Some(2));
+    assert_eq!(run("bench read").exit, Some(2));
+    run(&format!("{bench} --dir ./proglog-data")).success();
+    assert_eq!(run("read").success(), "");
+
     // Without its directory, the suggested command would ask the server.
-    assert!(run("truncate --before 7").stderr.contains("`proglog info --dir ./proglog-data`"));
+    let said = run("truncate --before 7 --dir ./proglog-data").stderr;
+    assert!(said.contains("`proglog info --dir ./proglog-data`"), "{said}");
 }
 
 #[test]

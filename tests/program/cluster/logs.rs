@@ -83,7 +83,7 @@ async fn each_log_has_its_own_retention_and_holds() {
     }
     servers.run(2, "--log held cursors set slow 0 --hold").await.expect("a cursor");
     for log in ["held", "brief"] {
-        servers.run(2, &format!("logs set {log} --retain-age 1s")).await.expect("a change");
+        servers.run(2, &format!("logs set {log} --retain-age 1s --yes")).await.expect("a change");
     }
     for number in 0..3 {
         servers.wait_for_status(number, "/v1/logs/brief/records/0", 410).await;

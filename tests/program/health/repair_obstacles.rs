@@ -84,7 +84,10 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
 
     // A restart makes the node try again at once.
     assert!(said.contains("topics set users --compact"), "{said}");
-    servers.run(0, "topics set users --compact --compact-min-lag 1h").await.expect("a setting");
+    servers
+        .run(0, "topics set users --compact --compact-min-lag 1h --yes")
+        .await
+        .expect("a setting");
     assert!(servers.end(1, Signal::TERM));
     start(&mut servers, 1).await;
     servers.wait_for_problem(0, "older than the log's minimum compaction lag").await;
@@ -92,6 +95,6 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     assert!(servers.end(0, Signal::TERM));
     servers.flags[0] = servers.flags[1].clone();
     start(&mut servers, 0).await;
-    servers.run(0, "topics set users --compact-min-lag default").await.expect("a setting");
+    servers.run(0, "topics set users --compact-min-lag default --yes").await.expect("a setting");
     wait_for_repair(&servers, 1).await;
 }

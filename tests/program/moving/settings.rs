@@ -85,7 +85,7 @@ fn a_topic_keeps_its_own_settings_and_the_defaults_of_its_broker_apart() {
     assert_says(&describe("plain"), "--retain-age 7d");
     alter(&mut copy, "plain", "retention.ms", "604800000");
     assert_eq!(copy.own_configs("plain"), Ok(texts(&[("retention.ms", "604800000")])));
-    block_on(moving.copy.run(0, "topics set other --retain-age 1h")).expect("set");
+    block_on(moving.copy.run(0, "topics set other --retain-age 1h --yes")).expect("set");
     assert_eq!(copy.own_configs("other"), Ok(texts(&[("retention.ms", "3600000")])));
 }
 
@@ -182,7 +182,9 @@ fn each_step_that_starts_a_copied_retention_names_it() {
     );
     let hint = notes.split('`').find(|part| part.contains("topics set")).expect("a hint");
     assert_says(&run(hint.trim_start_matches("proglog")).success(), "--retain-age unlimited");
-    for change in ["topics set prices --compact=false", "logs set users --compact=false"] {
+    for change in
+        ["topics set prices --compact=false --yes", "logs set users --compact=false --yes"]
+    {
         assert_says(&notes_of(change), " that are older than 7 days: at present");
         assert_eq!(notes_of(change), "");
     }

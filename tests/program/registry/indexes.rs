@@ -90,7 +90,7 @@ fn a_producer_that_cannot_get_a_version_of_its_own_goes_on_with_a_warning() {
     for subject in subjects {
         let more = if subject == "pinned" { json!({"version": 1}) } else { json!({}) };
         if subject == "expiring" {
-            block_on(servers.run(0, "topics set _schemas --retain-age 1h")).unwrap();
+            block_on(servers.run(0, "topics set _schemas --retain-age 1h --yes")).unwrap();
         }
         for _ in 0..2 {
             assert_eq!(client.register(subject, &with(of_python.clone(), more.clone())), id);

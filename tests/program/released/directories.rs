@@ -184,7 +184,7 @@ fn released_packs_are_compacted_again() {
         let mut append = proglog(dir.path(), &format!("--log {log} append --format json"));
         let appended = append.stdin(fs::File::open(&update).expect("a file")).output();
         assert!(appended.expect("proglog runs").status.success());
-        run(&format!("logs set {log} --compact-min-lag 1ms"));
+        run(&format!("logs set {log} --compact-min-lag 1ms --yes"));
         until(log, || {
             run(&format!("--log {log} pack"));
             let found = run(&format!("--log {log} read --format %o:%k"));

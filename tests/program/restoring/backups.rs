@@ -69,7 +69,7 @@ fn a_backup_that_always_leaves_out_a_partition_finishes_the_copy_of_a_new_one() 
 fn a_copy_that_ends_before_its_own_cursor_is_rejected() {
     let (scene, original) = with_original("topics create t");
     fill(&original, "t", 0..3);
-    original.run("--log t cursors set mailer 3").success();
+    original.run("--log t~0 cursors set mailer 3").success();
     assert_eq!(back_up(&original, &scene, ""), Some(0));
     for file in ["0.store", "0.index"] {
         fs::write(folder_of(&scene.source, "t").join(file), "").expect("emptied");
@@ -82,7 +82,7 @@ fn a_copy_that_ends_before_its_own_cursor_is_rejected() {
         &scene.source.run_bare("--dir new restore log --output json"),
         "incomplete_copy",
     );
-    scene.source.run("--log t cursors set mailer end").success();
+    scene.source.run("--log t~0 cursors set mailer end").success();
     scene.restore("t").success();
 
     original.run("backup warned").success();
@@ -160,7 +160,7 @@ fn a_gap_still_fails_the_backup_and_could_bring_deleted_keys_back() {
     let (scene, original) = with_original("topics create t --compact");
     fill(&original, "t", 0..5);
     assert_eq!(back_up(&original, &scene, ""), Some(0));
-    original.run_with("append --log t -K : -Z", b"k0:").success();
+    original.run_with("append --log t~0 -K : -Z", b"k0:").success();
     original.run("truncate --topic t --before end").success();
     assert_eq!(back_up(&original, &scene, ""), Some(4));
     assert_eq!(document(scene.restore("t --dry-run"))["revived_records"][0]["end_offset"], 5);

@@ -39,7 +39,7 @@ fn a_reader_beyond_the_backup_gets_all_new_records() {
         let new = &["early0", "new0"][usize::from(!is_created_again)..];
         assert_eq!(values(&scene, "--partition 0 --offset 6:"), new);
         assert_eq!(end_of(&scene, "t"), 3 + GAP + new.len() as u64);
-        let cursor = document(scene.run("--log t cursors list --output json"));
+        let cursor = document(scene.run("--log t~0 cursors list --output json"));
         assert_eq!(cursor["offset"], 3 + GAP);
     }
 }

@@ -129,7 +129,7 @@ fn with_the_same_number_of_partitions_only_a_moved_key_makes_producers_a_risk() 
     back_up_and_delete(&scene, "", 30);
     create_again(&scene, "--partitions 3");
     let mut producer = scene.kafka();
-    let first = scene.source.run("read --log t --count 1 --format %k").success();
+    let first = scene.source.run("read --log t~0 --count 1 --format %k").success();
     let record = Record { key: Some(first.trim().into()), ..Record::of(b"new") };
     producer.produce("t", &Batch::of(&[record]).encode()).expect("stored");
     let warns =

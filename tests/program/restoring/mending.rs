@@ -35,7 +35,7 @@ fn back_up_compacted(scene: &Scene) {
     for numbers in [0..20, 0..5, 10..15] {
         append(scene, "old", numbers);
     }
-    scene.run("topics set t --compact").success();
+    scene.run("topics set t --compact --yes").success();
     until("the topic is compacted", || (read(scene).len() == 20).then_some(()));
     scene.run("backup log --log t").success();
     append(scene, "new", 0..2);
@@ -127,7 +127,7 @@ fn a_damaged_segment_of_a_compacted_topic_is_restored() {
     let scene = Scene::standalone(&["--compact-delay=10ms"]);
     back_up_compacted(&scene);
     let all = read(&scene);
-    scene.run("topics set t --compact=false").success();
+    scene.run("topics set t --compact=false --yes").success();
     damage(&scene.servers.log_dir(0), "old7");
     assert_eq!(scene.run("read --topic t").exit, Some(3));
 

@@ -29,7 +29,7 @@ fn swap_with_late_start(scene: &Scene) -> i64 {
     scene.source.run("topics create t --segment-bytes 4KiB").success();
     let lines = format!("{}\n", "x".repeat(1000)).repeat(40);
     scene.source.run_with("append --topic t --batch-records 1", lines.as_bytes()).success();
-    scene.source.run("truncate --log t --before 10").success();
+    scene.source.run("truncate --log t~0 --before 10").success();
     scene.run("topics create t").success();
     append(scene, "new", 0..1);
     scene.restore("t --replace").success();
@@ -40,7 +40,7 @@ fn swap_with_late_start(scene: &Scene) -> i64 {
 
 fn expire_all(scene: &Scene) {
     let end = bound(scene, "next_offset");
-    scene.run("topics set t --retain-age 1s").success();
+    scene.run("topics set t --retain-age 1s --yes").success();
     until("retention has emptied the topic", || {
         (bound(scene, "lowest_offset") == end).then_some(())
     });
@@ -90,7 +90,7 @@ fn a_fetch_passes_a_lost_first_segment_only_once_its_loss_is_accepted() {
     scene.run("topics create t --segment-bytes 1KiB").success();
     append_long(&scene, 2);
     scene.run("backup log --log t").success();
-    scene.run("truncate --log t --before end").success();
+    scene.run("truncate --log t~0 --before end").success();
     scene.restore("t --replace").success();
     append_long(&scene, 4);
     assert!(scene.servers.end(0, Signal::TERM));
@@ -100,7 +100,7 @@ fn a_fetch_passes_a_lost_first_segment_only_once_its_loss_is_accepted() {
 
     assert_eq!(bound(&scene, "lowest_offset"), 2, "the start hasn't passed the end of the swap");
     assert_eq!(first_fetched(&scene, 1), Err(code::OFFSET_OUT_OF_RANGE), "SKIPPED");
-    scene.run("truncate --log t --before 2").success();
+    scene.run("truncate --log t~0 --before 2").success();
     assert_eq!(first_fetched(&scene, 1), Ok(Some(2)));
 }
 
@@ -111,14 +111,14 @@ fn a_removal_that_a_client_asks_for_is_reported_as_ever() {
         let start = swap_with_late_start(&scene);
         let remove = |scene: &mut Scene, before: i64| match way {
             "DeleteRecords" => drop(scene.kafka().delete_records("t", before).expect("deleted")),
-            "server" => drop(scene.run(&format!("truncate --log t --before {before}")).success()),
+            "server" => drop(scene.run(&format!("truncate --log t~0 --before {before}")).success()),
             _ => {
                 assert!(scene.servers.end(0, Signal::TERM));
                 let dir = scene.servers.log_dir(0);
                 scene
                     .source
                     .run_bare(&format!(
-                        "--dir {} truncate --log t --before {before}",
+                        "--dir {} truncate --log t~0 --before {before}",
                         dir.display()
                     ))
                     .success();
@@ -229,7 +229,7 @@ fn a_group_at_the_end_of_the_backup_goes_back_if_later_records_were_removed() {
 fn a_group_goes_back_if_later_records_were_compacted() {
     let scene = Scene::standalone(&["--compact-delay=10ms"]);
     back_up_groups(&scene, &[("g", 10)]);
-    scene.run("topics set t --compact").success();
+    scene.run("topics set t --compact --yes").success();
     until("the topic is compacted", || (values(&scene, "").len() == 2).then_some(()));
     scene.restore("t --replace --no-compact").success();
     assert_eq!(offsets(&scene, "g"), [10, 10]);

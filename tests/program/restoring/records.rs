@@ -63,7 +63,7 @@ fn assert_exact_for_good(mut scene: Scene) {
     );
     assert_eq!(scene.source.run_bare("--dir copy read --log table").success().lines().count(), 7);
 
-    let appended = scene.run_at(0, "append --log t --print-offsets", "new").success();
+    let appended = scene.run_at(0, "append --log t~0 --print-offsets", "new").success();
     assert_eq!(appended.trim(), (FAR_START + 1050).to_string());
     let mut kafka = scene.kafka();
     assert_eq!(
@@ -109,7 +109,7 @@ fn lost_offsets_stay_lost() {
     scene.source.run("topics create t").success();
     fill(&scene.source, "t", 0..101);
     flip_bit(&scene.source, "t");
-    scene.source.run("--log t repair --yes --accept-loss").success();
+    scene.source.run("--log t~0 repair --yes --accept-loss").success();
     assert_eq!(document(scene.restore("t"))["topics"][0]["lost_offsets"], 1);
     scene.assert_exact("t");
     let (_, body) = block_on(scene.servers.get(0, "/v1/logs/t/records/50")).expect("a response");
@@ -161,7 +161,7 @@ fn a_batch_that_exceeds_a_message_arrives_in_several_chunks() {
     log.append(&Append::new(&[NewRecord::new(&value); 8])).expect("appended");
     drop((log, logs));
     scene.restore("t").success();
-    assert_eq!(scene.run("read --log t").success().len(), 8 * (value.len() + 1));
+    assert_eq!(scene.run("read --log t~0").success().len(), 8 * (value.len() + 1));
 }
 
 /// A node adds Raft's fields to plain frames, so the same records take more space there.

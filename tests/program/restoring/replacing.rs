@@ -71,7 +71,7 @@ fn a_topic_is_called_complete_only_if_it_has_all_records_of_the_backup() {
     let said = summary("");
     assert!(said.contains("it lacks only records that a client has deleted"), "{said}");
 
-    scene.run("topics set t --retain-age 1s").success();
+    scene.run("topics set t --retain-age 1s --yes").success();
     until("the records have expired", || {
         let read = scene.run("read --topic t");
         (read.exit == Some(0) && read.stdout.is_empty()).then_some(())
@@ -163,7 +163,7 @@ fn a_mistaken_compaction_is_undone() {
     back_up(&scene, "");
     append(&scene, "old", 0..20);
     let all = read(&scene);
-    scene.run("topics set t --compact").success();
+    scene.run("topics set t --compact --yes").success();
     until("the topic is compacted", || (read(&scene).len() == 20).then_some(()));
     let in_vain = scene.restore("t --replace");
     assert!(in_vain.stderr.contains("--no-compact"), "{}", in_vain.stderr);
@@ -184,9 +184,9 @@ fn records_that_have_waited_for_compaction_are_not_given_to_the_same_size_limit(
     let scene = Scene::standalone(&["--compact-delay=1h"]);
     back_up(&scene, "--retain-bytes 1MiB");
     scene.run("truncate --topic t --before end").success();
-    scene.run("topics set t --compact").success();
+    scene.run("topics set t --compact --yes").success();
     // Without a hold, the server would soon compact the records, and then give them to the limit itself.
-    scene.run("cursors set waiting start --hold --log t").success();
+    scene.run("cursors set waiting start --hold --log t~0").success();
     let large = String::from_iter((0..12).map(|key| format!("{key}:{}\n", "x".repeat(100_000))));
     scene.run_at(0, "append --topic t -K :", &large).success();
     assert_refused(&scene, "--no-compact --accept-loss", "beyond_retention");
@@ -200,7 +200,7 @@ fn no_flag_gives_live_records_to_a_stricter_limit_or_to_compaction() {
     let large = format!("{}\n", "x".repeat(100_000)).repeat(12);
     scene.run_at(0, "append --topic t", &large).success();
     assert_refused(&scene, "--accept-loss", "beyond_retention");
-    scene.source.run("topics set t --compact").success();
+    scene.source.run("topics set t --compact --yes").success();
     assert_refused(&scene, "--accept-loss --retain-bytes unlimited", "key_required");
     scene.restore("t --replace --retain-bytes unlimited --no-compact").success();
     assert_eq!(read(&scene).len(), 32);
@@ -256,7 +256,7 @@ fn the_printed_offsets_are_true_for_a_group_that_the_caller_may_not_use() {
     run("topics create t", "ops").success();
     run("append --topic t", "ops").success();
     for name in ["closed", "open"] {
-        source.run(&format!("cursors set {name} 1 --log t")).success();
+        source.run(&format!("cursors set {name} 1 --log t~0")).success();
         run(&format!("groups reset {name} --topic t --to end --yes"), "app").success();
     }
 

@@ -41,7 +41,7 @@ fn records_beyond_a_size_limit_are_left_out_unless_the_server_would_keep_them() 
     assert_eq!(start_of(&scene, "t --dry-run"), 5);
     scene.source.run("--log t cursors delete mailer").success();
     for flags in ["--compress", "--compress=false --compact"] {
-        scene.source.run(&format!("topics set t {flags}")).success();
+        scene.source.run(&format!("topics set t {flags} --yes")).success();
         assert_eq!(start_of(&scene, "t --dry-run"), 0, "{flags}");
     }
 }
