@@ -8,7 +8,7 @@ import { count, counted } from "./format.js";
 import { placeOf, titleOf } from "./links.js";
 import { drain } from "./merge.js";
 import { missingText } from "./record.js";
-import { readLines } from "./scan.js";
+import { reachedBy, readLines } from "./scan.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
 /** @typedef {import("./scan.js").Range} Range */
@@ -30,6 +30,7 @@ export class Download {
   #nBytes = 0;
   #nUndecoded = 0;
   #isSearch;
+  /** @type {import("./api.js").Query} */
   #filter;
   #signal;
   #report;
@@ -82,10 +83,8 @@ export class Download {
         return;
       }
       try {
-        const next = this.#add(
-          place,
-          await readLines(log, { ...this.#filter, offset: `${from}:${end}` }, this.#signal),
-        );
+        const text = await readLines(log, { ...this.#filter, offset: `${from}:${end}` }, this.#signal);
+        const next = reachedBy(this.#add(place, text), this.#filter, end);
         if (!(next > from)) throw new ApiError(409, { detail: "the log has become shorter" });
         from = next;
       } catch (error) {
@@ -99,18 +98,17 @@ export class Download {
   }
 
   /**
-   * Keeps the records of a response, and returns the offset at which to continue.
+   * Keeps the records of a response, and returns its last line, which says where to continue.
    * @param {{log: Partition, time: string}} place has the latest time in the log so far, which keeps the log's order
    * @param {string} text
-   * @returns {bigint}
    */
   #add(place, text) {
     const { name } = place.log;
     const partition = Number(placeOf(name).partition);
     const start = name === DEFAULT_LOG ? "{" : `{"partition":${partition},`;
     const lines = text.trimEnd().split("\n");
-    const { next_offset, undecoded = 0 } = parse(lines.pop() ?? "");
-    this.#nUndecoded += undecoded;
+    const last = parse(lines.pop() ?? "");
+    this.#nUndecoded += last.undecoded ?? 0;
     for (const line of lines) {
       if (line.startsWith('{"missing":')) {
         const { first_offset, end_offset, reason } = parse(line).missing;
@@ -122,6 +120,6 @@ export class Download {
       this.#lines.push({ time: place.time, partition, line: `${start}${line.slice(1)}\n` });
     }
     this.#nBytes += new Blob([text]).size;
-    return next_offset;
+    return last;
   }
 }

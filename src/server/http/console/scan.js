@@ -85,6 +85,14 @@ export async function rangeOf(partition, offset, signal) {
   return { from, end: page.end_offset ?? page.next_offset };
 }
 
+/**
+ * Where a read continues. The server ends a search early if it knows that no later record is before `until`.
+ * @param {{next_offset: bigint, more?: boolean}} page
+ * @param {Query} query
+ * @param {bigint} end of the range that was asked for
+ */
+export const reachedBy = ({ next_offset, more }, { until }, end) => (until && !more ? end : next_offset);
+
 /** @param {Scan[]} scans */
 export const nUndecodedOf = (scans) => scans.reduce((sum, scan) => sum + scan.nUndecoded, 0);
 
@@ -223,10 +231,11 @@ export class Scan {
       const previous = next === this.previous?.offset && this.previous.tag;
       const query = { ...search, offset: `${next}:${end}`, limit: limit - entries.length, previous };
       const page = await readPage(this.partition, query, signal);
-      if (page.next_offset <= next) throw new ApiError(409, { detail: "the log has become shorter", hint: "reload" });
+      const reached = reachedBy(page, query, end);
+      if (reached <= next) throw new ApiError(409, { detail: "the log has become shorter", hint: "reload" });
       entries.push(...this.#entriesOf(page, { from: next, end }));
       nUndecoded += page.undecoded ?? 0;
-      next = min(page.next_offset, end);
+      next = min(reached, end);
     }
     return { entries, next, nUndecoded };
   }
