@@ -67,7 +67,8 @@ pub(crate) fn run(
 
     let mut out = RecordOutput::new(out, args.format(), args.delimiter());
     let hints = Hints::start(&args, context, Arc::clone(&out.has_written));
-    let (target, stop) = open_target(&args, context)?;
+    let stop = Stop::default();
+    let target = open_target(&args, context, &stop)?;
     let source = Source::new(&args, context, target, stop, decoders);
     if let Err(error) = read(&source, &mut out) {
         // A signal is the usual end of `--follow`, whatever it has broken off. A failed commit is still reported.
@@ -126,9 +127,9 @@ fn decoders(args: &ReadArgs, context: &Context) -> Result<Vec<Arc<Decoder>>, Fai
     Ok(decoders)
 }
 
-/// The directory or the server, and with `--follow` what ends the read at a signal.
-fn open_target(args: &ReadArgs, context: &Context) -> Result<(Target, Stop), Failure> {
-    let watch = || if args.follow { Stop::watch() } else { Ok(Stop::default()) };
+/// The directory or the server. `stop` interrupts the calls of a server.
+#[cfg_attr(not(feature = "program"), expect(unused_variables, reason = "a directory has no calls"))]
+fn open_target(args: &ReadArgs, context: &Context, stop: &Stop) -> Result<Target, Failure> {
     #[cfg(feature = "program")]
     if let Some(addresses) = &args.server.server {
         let log = args.topic.as_ref().unwrap_or(&context.log);
@@ -138,19 +139,18 @@ fn open_target(args: &ReadArgs, context: &Context) -> Result<(Target, Stop), Fai
         if args.topic.is_none() {
             status.map_err(|error| Failure::from(&error))?;
         }
-        let stop = watch()?;
         // A signal mustn't interrupt the commit of a cursor.
         if args.cursor.is_none() {
             server.stop = stop.clone();
         }
-        return Ok((Target::Server(server), stop));
+        return Ok(Target::Server(server));
     }
 
     let mut target = Target::directory(&context.root).keeping_readers();
     if args.only_prints() && (args.merges() || !context.log.is_default()) {
         target.ignore_damaged_catalog();
     }
-    Ok((target, watch()?))
+    Ok(target)
 }
 
 /// Shuffles the addresses to balance readers across the nodes.

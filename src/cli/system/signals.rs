@@ -32,15 +32,14 @@ pub(crate) fn stop_flag() -> Result<Arc<AtomicBool>, Failure> {
     Ok(stopping)
 }
 
-/// The number of the signal that has asked the program to stop, or 0. A later one kills the process. The handler sets
-/// it, so it is there before a child that has got the same signal is seen to end.
-pub(crate) fn stop_signal() -> Result<Arc<AtomicUsize>, Failure> {
-    let seen = Arc::new(AtomicUsize::new(0));
+/// Stores in `seen` the number of the signal that asks the program to stop. A later one kills the process. The handler
+/// itself stores it, so it is there before a child that has got the same signal is seen to end.
+pub(crate) fn store_stop_signal(seen: &Arc<AtomicUsize>) -> Result<(), Failure> {
     for signal in stop_signals() {
-        flag::register_usize(signal, Arc::clone(&seen), signal as usize)
+        flag::register_usize(signal, Arc::clone(seen), signal as usize)
             .map_err(|error| failed(&error))?;
     }
-    on_stop(drop).map(|()| seen)
+    on_stop(drop)
 }
 
 /// Calls `stop` on a new thread with the first signal that asks the program to stop. A later one kills the process.

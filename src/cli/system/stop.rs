@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use super::signals::stop_signal;
+use super::signals::store_stop_signal;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::error::StableCode;
@@ -19,7 +19,13 @@ pub(crate) struct Stop(Arc<AtomicUsize>);
 
 impl Stop {
     pub(crate) fn watch() -> Result<Stop, Failure> {
-        stop_signal().map(Stop)
+        let stop = Stop::default();
+        stop.start_watching().map(|()| stop)
+    }
+
+    /// Until this is called, signals have their default effect.
+    pub(crate) fn start_watching(&self) -> Result<(), Failure> {
+        store_stop_signal(&self.0)
     }
 
     /// Fails after a signal.

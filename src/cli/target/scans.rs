@@ -14,7 +14,9 @@ use super::sink::{Gap, ScanRequest, Sink};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::note_stop;
-use crate::log::{LogEntry, LogError, LogReader, Offset, ReadStop, RecordRef, Scan, Visitor};
+use crate::log::{
+    LogEntry, LogError, LogReader, Offset, ReadStop, RecordRef, Scan, VisitEnd, Visitor,
+};
 
 /// How long to wait for a record in a directory before checking whether to go on.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -175,7 +177,8 @@ fn read_files(
                 }
                 sink.skip(Gap { offsets, damage: Some(corruption.to_string()) });
             }
-            visited => return visited.map(drop),
+            Err(error) => return Err(error),
+            Ok(VisitEnd::Reached | VisitEnd::Stopped | VisitEnd::Paused) => return Ok(()),
         }
     }
 }

@@ -138,6 +138,9 @@ impl<'a> Reader<'a> {
             encoded: encoded.filter(|_| EncodedRecords::has_schemas(&listed)),
         };
         reader.prepare_to_follow()?;
+        if args.follow {
+            source.stop.start_watching()?;
+        }
         Ok(reader)
     }
 

@@ -258,6 +258,7 @@ fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError> {
         grep: query.get("grep", parse_pattern)?,
         inverted_grep: None,
         span: TimeSpan::default(),
+        needs_schema_id: false,
         matches_longs: query.get("match_longs", truth)?.unwrap_or(false),
         locates_match: query.get("locate_match", truth)?.unwrap_or(false),
         json_key: None,
