@@ -42,14 +42,14 @@ pub(crate) trait Visitor {
         true
     }
 
-    /// How many more records the visitor would accept from [`Visitor::take_lines`].
-    fn max_lines(&self) -> u64 {
+    /// How many records from an offset on the visitor would accept from [`Visitor::take_lines`].
+    fn max_lines(&self, _from: Offset) -> u64 {
         0
     }
 
-    /// Takes the `n_records` records in `offsets` at once. `lines` has their values, each followed by a line feed.
+    /// Takes a record for each of the `offsets` at once. `lines` has their values, each followed by a line feed.
     /// Returns `false` to stop the scan before them.
-    fn take_lines(&mut self, _offsets: Range<Offset>, _n_records: u64, _lines: &[u8]) -> bool {
+    fn take_lines(&mut self, _offsets: Range<Offset>, _lines: &[u8]) -> bool {
         false
     }
 }

@@ -45,6 +45,7 @@ fn assert_format(place: &Place, dir: &str, kind: &'static str) {
 fn reads_and_searches_print_the_same_before_and_after_compression() {
     let place = Place::new();
     place.run_with("append", lines().as_bytes()).success();
+    place.run_with("append --key order-7", b"keyed").success();
     let reads = [
         "read",
         "read --count 4500",
@@ -55,6 +56,8 @@ fn reads_and_searches_print_the_same_before_and_after_compression() {
         "read --grep burst --count 9",
         "read --grep ^5\\d*.rare",
         "read --grep absent",
+        "read --key absent",
+        "read --key order-7",
         "read --grep usual --invert-match",
     ];
     let print = || reads.map(|words| place.run(words)).map(|run| (run.exit, run.stdout));

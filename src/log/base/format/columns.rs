@@ -146,10 +146,15 @@ impl<'a> Columns<'a> {
         self.values.decompress()
     }
 
+    /// The other fields of all records. Each key and each header is in there unchanged.
+    pub(in crate::log) fn fields(&self) -> Result<Vec<u8>, CorruptReason> {
+        self.fields.decompress()
+    }
+
     /// The frames of all records, back to back.
     pub(in crate::log) fn frames(&self) -> Result<Vec<u8>, CorruptReason> {
         let values = self.values()?;
-        let fields = self.fields.decompress()?;
+        let fields = self.fields()?;
         let mut rows = Rows::new(&values, &fields)?;
 
         let n_bytes = self.header.decoded_bytes as usize;
@@ -181,7 +186,7 @@ impl<'a> Columns<'a> {
         mut is_wanted: impl FnMut(Range<usize>) -> bool,
         mut take: impl FnMut(&RecordRef<'_>) -> bool,
     ) -> Result<(), CorruptReason> {
-        let fields = self.fields.decompress()?;
+        let fields = self.fields()?;
         let mut rows = Rows::new(values, &fields)?;
         let mut allowed = self.header.offsets.clone();
         let mut start = 0;

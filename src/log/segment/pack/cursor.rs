@@ -76,18 +76,22 @@ impl PackCursor {
         self.entered.as_ref().map(|entered| &entered.block)
     }
 
-    /// Whether the current block ends at `offset`, and another one follows.
-    #[inline]
-    pub(in crate::log) fn is_between_blocks(&self, offset: Offset) -> bool {
-        self.block().is_some_and(|it| it.header.offsets.end == offset)
-            && offset < self.pack.head.end
+    /// Enters the block that has `offset`, and decodes nothing. Returns it if it begins there. A failure is left for
+    /// [`PackCursor::seek`] to report.
+    pub(in crate::log) fn block_starting_at(&mut self, offset: Offset) -> Option<&Block> {
+        if self.block().is_none_or(|block| block.end().offset <= offset) {
+            let Ok(Span::Block(block)) = self.next_span(offset) else { return None };
+            self.entered = Some(EnteredBlock::new(block));
+        }
+        self.block().filter(|block| block.header.offsets.start == offset)
     }
 
-    /// Enters the block after the current one, and decodes nothing. `None` if it can't be read, which
-    /// [`PackCursor::seek`] will report.
-    pub(in crate::log) fn enter_next_block(&mut self) -> Option<&Block> {
-        let Ok(Span::Block(block)) = self.pack.span_at(self.block()?.end()) else { return None };
-        Some(&self.entered.insert(EnteredBlock::new(block)).block)
+    /// The span that has `offset`, which lies after the current block.
+    fn next_span(&self, offset: Offset) -> io::Result<Span> {
+        match self.block().map(Block::end) {
+            Some(end) if end.offset == offset => self.pack.span_at(end),
+            _ => self.pack.span_holding(offset),
+        }
     }
 
     /// The part of the pack's count that falls to each decoded byte of the current block. Blocks share the count by
@@ -123,10 +127,7 @@ impl PackCursor {
                     let damaged = |reason| Found::Damaged(DamagedBlocks { start, end, reason });
                     return Ok(entered.seek(frames, offset).unwrap_or_else(damaged));
                 }
-                Some(EnteredBlock { block, .. }) if offset == block.end().offset => {
-                    self.pack.span_at(block.end())?
-                }
-                _ => self.pack.span_holding(offset)?,
+                _ => self.next_span(offset)?,
             };
             match span {
                 Span::Block(block) => self.entered = Some(EnteredBlock::new(block)),

@@ -35,14 +35,18 @@ pub(in crate::log) fn rewrite(
         if let Span::Block(block) = span
             && block.header.kind != BlockKind::Lost
         {
-            // A repair keeps the kind of blocks, so it never ends a rollback.
+            // A repair writes columns only into a pack that has some, so it never rules out a rollback.
             writer.layout.has_columns |= block.header.kind == BlockKind::Columns;
             let copied = block.for_each(|record, frame| match record.offset >= offsets.start {
                 true => writer.put(record, frame).map_err(FrameError::Io),
                 false => Ok(()),
             });
             match copied {
-                Ok(()) => writer.extend_to(end),
+                Ok(()) => {
+                    writer.extend_to(end);
+                    // The blocks keep their sizes, which may have been chosen for a topic with many partitions.
+                    writer.begin_block()?;
+                }
                 Err(FrameError::Io(error)) => return Err(error),
                 Err(FrameError::Corrupt(_)) => {}
             }

@@ -163,9 +163,9 @@ impl PackWriter {
         Ok(())
     }
 
-    /// Begins a block that another pack has compressed. The owner then passes all of its records to
-    /// [`PackWriter::add_to_block`], and calls [`PackWriter::end_copied_block`].
-    pub(in crate::log) fn begin_copied_block(&mut self) -> io::Result<()> {
+    /// Lets the next record begin a block. To copy one that another pack has compressed, the owner then passes all of
+    /// its records to [`PackWriter::add_to_block`], and calls [`PackWriter::end_copied_block`].
+    pub(in crate::log) fn begin_block(&mut self) -> io::Result<()> {
         if self.frames.is_empty() { Ok(()) } else { self.end_block() }
     }
 
@@ -342,5 +342,20 @@ impl PackWriter {
         self.flush()?;
         write_full(&*self.file, &head, 0)?;
         Ok(Pack { store: Arc::clone(&self.file), head: self.head, len: self.n_written })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blocks_shrink_with_the_number_of_partitions() {
+        for (n_partitions, kib) in
+            [(1, 1024), (32, 1024), (33, 512), (128, 256), (1000, 32), (9000, 32)]
+        {
+            let n_halvings = PackLayout::halvings_for(|number| number < n_partitions);
+            assert_eq!(MAX_BLOCK_BYTES >> n_halvings, kib << 10, "{n_partitions} partitions");
+        }
     }
 }

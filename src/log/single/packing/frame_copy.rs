@@ -116,7 +116,7 @@ impl FrameCopy<'_> {
         }
         let path = self.path;
         let failed = |error| write_failed(path, error);
-        self.writer.begin_copied_block().map_err(failed)?;
+        self.writer.begin_block().map_err(failed)?;
         while !rest.is_empty() {
             let record = self.decode_first(rest, true)?;
             let (frame, after) = rest.split_at(record.frame_bytes as usize);

@@ -87,6 +87,29 @@ fn any_frames_come_back_byte_for_byte() {
 }
 
 #[test]
+fn a_visit_decodes_only_the_wanted_records() {
+    let frames = lines(&["one", "two\nlines", "", "four"]);
+    let header = header_of(&frames, 4);
+    let data = encode(&frames).expect("columns");
+    let columns = Columns::parse(&header, &data).expect("two parts");
+    let values = columns.values().expect("the values");
+    let mut found = Vec::new();
+    let visited = columns.visit(
+        &values,
+        |line| values[line].contains(&b'n'),
+        |record| {
+            found.push((record.offset.0, record.timestamp_us, record.value.to_vec()));
+            true
+        },
+    );
+    assert_eq!(visited, Ok(()));
+    assert_eq!(
+        found,
+        [(0, Some(1_000), b"one".to_vec()), (1, Some(1_001), b"two\nlines".to_vec())]
+    );
+}
+
+#[test]
 fn the_values_are_lines() {
     let frames = lines(&["one", "", "two\nlines", "\n"]);
     let header = header_of(&frames, 4);

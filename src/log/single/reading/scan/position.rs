@@ -87,7 +87,7 @@ impl Scan {
     }
 
     /// Opens the segment that holds `self.at`. Returns `false` if it has just been truncated.
-    fn open_segment(&mut self, next: Offset) -> Result<bool, LogError> {
+    pub(super) fn open_segment(&mut self, next: Offset) -> Result<bool, LogError> {
         self.current = None;
         self.isolation.reset();
 

@@ -37,7 +37,7 @@ impl Scan {
     ///
     /// # Errors
     /// Those of [`Scan::next_record`]. Every record is verified, also if it isn't selected, unless the time index
-    /// excludes it.
+    /// excludes it. In a block in columns, the checksums of the block may stand in for those of its records.
     pub(crate) fn visit<S: Selector + Clone + 'static>(
         &mut self,
         to: Offset,
