@@ -3,6 +3,7 @@
 //!
 //! `verify` reports the findings, and `repair` plans its steps by them.
 
+use std::fmt::Arguments;
 use std::io;
 use std::ops::Range;
 
@@ -146,6 +147,7 @@ impl Checker {
         })
     }
 
+    #[inline(always)]
     fn record(&mut self, record: &RecordRef<'_>) {
         self.counts.n_records += 1;
         self.counts.n_bytes += record.frame_bytes;
@@ -172,14 +174,15 @@ impl Checker {
         }
     }
 
+    #[inline(always)]
     fn check_time(&mut self, record: &RecordRef<'_>) {
         let Some(time) = record.timestamp_us else { return };
         if let Some(previous) = self.last_timestamp_us.filter(|previous| time < *previous) {
-            let message = format!(
-                "timestamp {time} is before that of the record before it, {previous}, in {}",
-                self.store_name
+            self.add_store_finding(
+                FindingKind::TimeWentBack,
+                record,
+                format_args!("timestamp {time} is before that of the record before it, {previous}"),
             );
-            self.add_finding(FindingKind::TimeWentBack, record.offset, record.position, message);
         }
         self.first_timestamp_us.get_or_insert(time);
         self.last_timestamp_us = Some(time);
@@ -187,6 +190,7 @@ impl Checker {
 
     /// Checks the field `unsynced`. It grows by at most one per record, and can't exceed the number of earlier records.
     /// After a tombstone only the latter is checked, since the lost record's value is unknown.
+    #[inline(always)]
     fn check_unsynced(&mut self, record: &RecordRef<'_>) {
         let is_known = |previous: &&PreviousRecord| {
             previous.offset.next() == record.offset && !previous.is_tombstone
@@ -196,12 +200,26 @@ impl Checker {
             None => record.offset.0,
         };
         if u64::from(record.unsynced) > most {
-            let message = format!(
-                "the record counts {} unsynced records before it, but there can be at most {most}, in {}",
-                record.unsynced, self.store_name
+            let unsynced = record.unsynced;
+            self.add_store_finding(
+                FindingKind::ImpossibleBatch,
+                record,
+                format_args!(
+                    "the record counts {unsynced} unsynced records before it, but there can be at most {most}"
+                ),
             );
-            self.add_finding(FindingKind::ImpossibleBatch, record.offset, record.position, message);
         }
+    }
+
+    #[cold]
+    fn add_store_finding(
+        &mut self,
+        kind: FindingKind,
+        record: &RecordRef<'_>,
+        what: Arguments<'_>,
+    ) {
+        let message = format!("{what}, in {}", self.store_name);
+        self.add_finding(kind, record.offset, record.position, message);
     }
 
     #[inline(always)]

@@ -15,6 +15,7 @@ impl SparseIndex {
     const SPACING_BYTES: u64 = 64 << 10;
 
     /// Takes the position of every frame, in order, and keeps some of them.
+    #[inline]
     pub(in crate::log) fn note(&mut self, entry: Entry) {
         if entry.position.0 >= self.next_at {
             self.keep(entry);
