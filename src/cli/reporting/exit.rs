@@ -65,7 +65,8 @@ impl Exit {
             }
             Exit::Failed => {
                 "failed: an error of the input, the system or the network; also if `acl check` denies, \
-                 `token inspect --key` rejects, `cluster status --check` finds a problem, or the command of `read` fails"
+                 `token inspect --key` rejects, `cluster status --check` finds a problem, a search is incomplete, or \
+                 the command of `read` fails"
             }
             Exit::Usage => "usage: the command line, the environment or the configuration file",
             Exit::Damaged => "damaged data was found, and not printed as if it were intact",

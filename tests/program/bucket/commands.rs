@@ -2,6 +2,7 @@
 //! never take them for removed.
 
 use super::support::{ALL, LOCAL, Server, assert_fails, exit, just_before, lines, printed};
+use crate::cli::partial_reads::assert_incomplete;
 use crate::cli::support::RunOutput;
 use crate::servers::own_address;
 
@@ -39,6 +40,20 @@ fn a_read_of_a_directory_never_leaves_out_evicted_records_silently() {
     assert!(
         server.on_directory("--log t --output json read --offset 3").stderr.contains("\"evicted\"")
     );
+}
+
+#[test]
+fn a_search_of_a_directory_fails_if_it_needs_evicted_records() {
+    let server = Server::stopped_with_evicted();
+    for source in ["--log t", "--topic t"] {
+        let search = |flags: &str| server.on_directory(&format!("read {source} --grep . {flags}"));
+        for flags in ["-n 9", "--tail 6", "--offset -6"] {
+            assert_incomplete(search(flags), &lines(LOCAL), "only in the server's bucket");
+        }
+        for flags in ["--tail 5", "--offset -5"] {
+            assert_eq!(search(flags).success(), lines(LOCAL), "{flags}");
+        }
+    }
 }
 
 #[test]

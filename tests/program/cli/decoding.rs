@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::partial_reads::assert_incomplete;
 use crate::cli::support::{Place, wait};
 
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#;
@@ -102,16 +103,21 @@ fn searches_match_what_is_shown() {
     in_both_modes(|place, to| {
         fill(place, to);
         let read = |flags: &str| place.run(&format!("read {flags}{to}")).success();
-        assert_eq!(read("--log orders --grep 4711"), "");
+        assert_eq!(read("--log orders --grep 4711 --no-decode"), "");
         for source in ["--log orders --decode", "--topic orders --decode"] {
             assert_eq!(read(&format!("{source} --grep 4711 -n 1")), "{\"id\":4711}\n");
             for key in ["--key a", "--key \"a\"", "--key-hex 00000000020261"] {
                 assert_eq!(read(&format!("{source} {key}")), "{\"id\":1}\n{\"id\":3}\n");
             }
             assert_eq!(read(&format!("{source} --latest --key a")), "{\"id\":3}\n");
-            assert_eq!(read(&format!("{source} --latest --grep :1}}")), "");
+            let replaced = place.run(&format!("read {source} --latest --grep :1}}{to}"));
+            assert_incomplete(replaced, "", "3 records");
         }
-        let next = || read("--log orders --decode --cursor c --grep 4711|3} -n 1");
+        let next = || {
+            place
+                .run(&format!("read --log orders --decode --cursor c --grep 4711|3}} -n 1{to}"))
+                .stdout
+        };
         assert_eq!([next(), next(), next()], ["{\"id\":4711}\n", "{\"id\":3}\n", ""]);
     });
 }
@@ -313,7 +319,7 @@ fn a_registry_is_asked_in_the_topics_context_and_not_for_each_record() {
             |flags: &str| place.run(&format!("read --topic orders --schema-registry {flags}{to}"));
         let found = read(&format!("http://{address}/api/ {login} --grep 4711"));
         assert!(found.stderr.contains("schema 9 isn't in the schema registry"), "{}", found.stderr);
-        assert_eq!(found.success(), "{\"id\":4711}\n");
+        assert_incomplete(found, "{\"id\":4711}\n", "couldn't be decoded");
         // Id 1 with its context and its reference, and the unknown ids 2 and 9 with and without the subject.
         assert_eq!(asked.try_iter().count(), 7);
 

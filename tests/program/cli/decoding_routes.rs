@@ -42,7 +42,7 @@ fn each_route_decodes_and_searches_like_the_command() {
     fill(&place, "");
     let server = place.serve();
     let read =
-        |flags: &str| parsed(&place.run(&format!("read --decode --format json {flags}")).success());
+        |flags: &str| parsed(&place.run(&format!("read --decode --format json {flags}")).stdout);
     for (query, flags, n_records) in
         [("", "", 8), ("&grep=4711", " --grep 4711", 1), ("&key=a", " -k a", 2)]
     {

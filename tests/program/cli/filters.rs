@@ -295,22 +295,22 @@ fn a_binary_key_is_named_in_hex_or_with_percent_escapes() {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn append_and_read_accept_both_spellings_of_a_header() {
+fn append_and_read_split_a_header_at_its_first_separator() {
     in_both_modes(|place, to| {
         let kafka = br#"{"text":"","headers":[{"name":"ns:id","text":"7"}]}"#;
         place.run_with(&format!("append --format json{to}"), kafka).success();
         for header in ["a:b", "a=b", "url:http://x?y=z", "url=http://x"] {
             place.run_with(&format!("append -H {header}{to}"), b"x").success();
         }
-        assert!(place.run(&format!("read --format %h{to}")).success().ends_with("url=http://x\n"));
+        assert!(place.run(&format!("read --format %h{to}")).success().ends_with("url:http://x\n"));
         for (flags, offsets) in [
-            ("ns:id=7", "0\n"),
+            (r"ns\:id=7", "0\n"),
+            ("ns:id=7", ""),
             ("a:b", "1\n2\n"),
             ("a=b", "1\n2\n"),
             ("url=http://x?y=z", "3\n"),
-            // With both separators, `append` splits at the colon, and `read` at the equals sign.
-            ("url=http://x", ""),
-            ("url:http://x?y=z", ""),
+            ("url=http://x", "4\n"),
+            ("url:http://x?y=z", "3\n"),
         ] {
             assert_eq!(
                 place.run(&format!("read --format %o -H {flags}{to}")).success(),

@@ -28,6 +28,8 @@
 //! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
 //! - `tail` and `searches`: the last matches, searches by time, and the flags of grep
+//! - `context`: the records around a match, and several logs in one read
+//! - `partial_reads`: searches that miss records, reads that are overtaken, and `--follow --until`
 //! - `topic_flag`: `-t` for the commands that take a log, and variables that only one command follows
 //! - `decoding` and `decoding_routes`: `read --decode` and HTTP's `decode`, with schemas from a topic, a registry or a file
 //! - `text_among_schemas`: the warning of `append`
@@ -59,6 +61,7 @@ mod catalog;
 mod cluster;
 mod columns;
 mod compaction;
+mod context;
 mod cursors;
 mod damage;
 pub(crate) mod decoding;
@@ -86,6 +89,7 @@ mod notes;
 mod own_files;
 mod pack;
 mod pack_kills;
+pub(crate) mod partial_reads;
 mod partitions;
 mod promote;
 mod ranges;

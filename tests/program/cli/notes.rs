@@ -4,7 +4,6 @@ use std::io::{BufRead, BufReader};
 use std::sync::mpsc::channel;
 use std::thread;
 
-use crate::cli::decoding::{append, order_line};
 use crate::cli::logs::in_both_modes;
 use crate::cli::support::Place;
 use crate::waiting::PATIENCE;
@@ -55,32 +54,6 @@ fn an_empty_default_log_leads_to_the_topics_with_records() {
 }
 
 #[test]
-fn a_search_that_cannot_see_into_records_names_decode() {
-    in_both_modes(|place, to| {
-        place.run(&format!("topics create orders --partitions 2{to}")).success();
-        place.run_with(&format!("append --log orders{to}"), b"plain\n").success();
-        let names_decode =
-            |flags: &str| notes(place, &format!("read {flags}{to}")).contains("--decode");
-        assert!(!names_decode("--topic orders --grep PAID"));
-        append(place, "orders~1", &order_line(b'a', 1, &[2]), to);
-        for flags in ["--grep PAID", "--key a", "--grep PAID --invert-match"] {
-            assert!(names_decode(&format!("--topic orders {flags}")), "{flags}");
-        }
-        assert!(names_decode("--log orders~1 --grep PAID"));
-        place.run_with(&format!("append --log orders~1{to}"), b"found\n").success();
-        let piped = place.run(&format!("read --log orders~1 --grep found --cursor c{to} -- cat"));
-        assert!(piped.stderr.contains("--decode"), "{}", piped.stderr);
-        assert_eq!(piped.success(), "found\n");
-        // The text may be in the bytes of one record, and only in the JSON of others.
-        assert!(names_decode("--topic orders --grep plain"));
-        assert!(!names_decode("--log orders --grep plain"));
-        for flags in ["--header a=b", "--key-hex 00000000020262"] {
-            assert!(!names_decode(&format!("--topic orders {flags}")), "{flags}");
-        }
-    });
-}
-
-#[test]
 fn a_typed_flag_without_effect_gets_a_note() {
     let place = Place::new();
     place.run("topics create t --segment-bytes 1MiB").success();
@@ -95,7 +68,6 @@ fn a_typed_flag_without_effect_gets_a_note() {
         ("append --log t --segment-bytes 2MiB", "own settings make it 1MiB"),
         ("read --decode --format hex", "--decode has no effect"),
         (r"read --format %v\n --delimiter ,", "--delimiter has no effect"),
-        ("read --cursor c --chomp --batch-records 1", "--batch-records has no effect"),
         ("read -v --grep a", "-v means --verbose"),
         ("-v read --grep a", "--invert-match"),
         (r"read --format %k:%s\n", "%s prints the size of the value, unlike in kcat; %v prints"),

@@ -1,4 +1,4 @@
-//! Searches by time, local times in the output, and the pipes that replace grep's flags.
+//! Searches by time, local times in the output, and the pipe that replaces grep's count.
 
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -93,14 +93,10 @@ fn local_time_has_the_offset_of_its_own_day() {
 }
 
 #[test]
-fn the_flags_of_grep_get_a_pipe_that_works() {
+fn the_count_of_grep_gets_a_pipe_that_works() {
     let place = Place::new();
     place.run_with("append", b"one\ntwo\nERROR a.c\nfour\nfive\nerror abc\n").success();
     for (flags, expected) in [
-        ("-g ERROR -C 1", "two ERROR a.c four"),
-        ("--since 1h -A1 --grep=ERROR|one", "one two ERROR a.c four"),
-        ("-iB1 -g error --format %o:%v", "1:two 2:ERROR a.c -- 4:five 5:error abc"),
-        ("-F -g a.c --context=0 --limit 9", "ERROR a.c"),
         ("-c", "6"),
         ("-c 2", "one two"),
         ("-ic -g error --format json", "2"),

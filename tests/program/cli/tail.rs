@@ -11,6 +11,7 @@ use serde_json::json;
 
 use crate::cli::decoding;
 use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::partial_reads::assert_incomplete;
 use crate::cli::support::{Place, signal, wait};
 use crate::cli::transactions::Scene;
 
@@ -139,8 +140,7 @@ fn decoded_records_are_searched_and_those_that_stay_bytes_are_reported() {
     decoding::fill(&place, "");
     assert_prints_the_end(&place, "read --topic orders --decode --grep id", &[1, 2, 9]);
     let few = place.run("read --log orders --decode --grep 4711 --tail 5");
-    assert!(few.stderr.contains("the search may have missed matches"), "{}", few.stderr);
-    assert_eq!(few.success(), "{\"id\":4711}\n");
+    assert_incomplete(few, "{\"id\":4711}\n", "3 records");
 }
 
 #[test]

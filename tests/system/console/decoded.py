@@ -68,7 +68,7 @@ def check_records_with_a_schema_are_shown_and_searched_as_json() -> None:
             with page.expect_download() as saved:
                 press(page, "Download as JSON lines")
             assert [json.loads(Path(saved.value.path()).read_text())] == exported(
-                "orders", "--decode --grep '\"id\":4711'"
+                "orders", "--offset -2 --decode --grep '\"id\":4711'"
             )
         with visit(f"{CONSOLE}#/topics/orders", **PHONE) as page:
             opened(page, 0)
