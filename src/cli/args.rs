@@ -337,6 +337,18 @@ pub(crate) fn command() -> ClapCommand {
     Cli::command()
 }
 
+/// The part of the command line that scripts call in loops: `append` or `read`, if `words` have that word. Building all
+/// subcommands takes longer than such a call works. It has no help, and its errors must not be shown.
+pub(crate) fn frequent_command(words: &[OsString]) -> Option<ClapCommand> {
+    let subcommand = words.iter().find_map(|word| match word.to_str()? {
+        "append" => Some(AppendArgs::augment_args(ClapCommand::new("append"))),
+        "read" => Some(ReadArgs::augment_args(ClapCommand::new("read"))),
+        _ => None,
+    })?;
+    let root = GlobalArgs::augment_args(ClapCommand::new("proglog"));
+    Some(root.subcommand(subcommand).subcommand_required(true))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,7 +6,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, FromArgMatches};
 
-use super::args::{Cli, Command, command};
+use super::args::{Cli, Command, command, frequent_command};
 use super::commands::append::AppendArgs;
 use super::parsing::guesses::Guess;
 use super::parsing::log_target::{self, LogTarget};
@@ -27,8 +27,11 @@ pub(super) fn parse(words: &[OsString]) -> anyhow::Result<Cli> {
     }
 
     // Laying out the help takes longer than many commands run, so it is done only if there is something to show.
-    let matches = settings::matches(command(), words)
-        .or_else(|_| settings::matches(with_help(command(), words), words))?;
+    let matches = match frequent_command(words).map(|command| settings::matches(command, words)) {
+        Some(Ok(matches)) => matches,
+        _ => settings::matches(command(), words)
+            .or_else(|_| settings::matches(with_help(command(), words), words))?,
+    };
     let cli = Cli::from_arg_matches(&matches)?;
     let Some(path) = &cli.global.config else {
         let configured_server = place_flags::configured_server(None);
