@@ -35,6 +35,9 @@ const DISCOVERED_TIMEOUT: Duration = Duration::from_secs(2);
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
 
+/// The longest HTTP/2 frame that a server may send. Each frame costs both sides a system call.
+const MAX_FRAME_BYTES: u32 = 128 << 10;
+
 /// A new connection, and its `GetServers` response, if there was one.
 pub(super) type Connected = (Connection, Option<GetServersResponse>);
 
@@ -137,6 +140,7 @@ impl Dialer {
         let endpoint = Endpoint::from(server.clone())
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .max_frame_size(MAX_FRAME_BYTES)
             .http2_keep_alive_interval(keep_alive_interval)
             .keep_alive_timeout(keep_alive_timeout);
         let calls = endpoint.connect_with_connector(once).await;

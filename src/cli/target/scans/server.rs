@@ -40,7 +40,8 @@ impl ServerScan {
         max_records: u32,
     ) -> ServerScan {
         let options = RecordsOptions {
-            max_records,
+            // The server's own choice would make the messages short, and each costs both sides a few context switches.
+            max_records: if max_records == 0 { u32::MAX } else { max_records },
             max_bytes: request.max_bytes,
             skip_corrupt: request.skips_corrupt,
             ..RecordsOptions::default()
