@@ -9,7 +9,7 @@ use super::view::View;
 use crate::log::base::format::frame::BatchFields;
 use crate::log::base::format::pack::ONLY_GAPS;
 use crate::log::base::format::record::TYPE_LOST;
-use crate::log::base::format::stored_batch::StoredBatch;
+use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::index::ENTRY_BYTES;
 
@@ -191,13 +191,7 @@ impl Frames {
                 Some(ScanItem::Record(record)) if record.offset < end => record,
                 Some(ScanItem::Batch(stored)) => {
                     let n_bytes = stored.bytes.len();
-                    self.reserve(
-                        end.since(self.next) / stored.batch.summary.n_records,
-                        n_bytes as u64,
-                    );
-                    self.bytes.extend_from_slice(stored.bytes);
-                    self.next = stored.batch.end();
-                    self.has_batches = true;
+                    self.push_batch(&stored, end);
                     count += n_bytes as f64 * scan.last_batch_count_ratio();
                     self.count = Some(count as u64);
                     if self.bytes.len() >= READ_BYTES {
@@ -259,6 +253,14 @@ impl Frames {
             }
         }
         Ok(())
+    }
+
+    fn push_batch(&mut self, stored: &StoredFrame<'_>, end: Offset) {
+        let n_expected = end.since(self.next) / stored.batch.summary.n_records;
+        self.reserve(n_expected, stored.bytes.len() as u64);
+        self.bytes.extend_from_slice(stored.bytes);
+        self.next = stored.batch.end();
+        self.has_batches = true;
     }
 
     /// Copies the frames of the next run at once. Returns whether the read is full, which it isn't before `min_end`.
