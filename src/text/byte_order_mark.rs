@@ -32,7 +32,7 @@ const MAGIC_NUMBERS: [&[u8]; 8] = [
     b"\xfd7zXZ\0",
     b"\x04\x22\x4d\x18",
     b"LZIP\x01",
-    b"\x1f\x9d",
+    b"\x1f\x9d\x90",
     b"PK\x03\x04",
     b"7z\xbc\xaf\x27\x1c",
 ];

@@ -45,7 +45,7 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    args.check(&context.log)?;
+    args.check(context)?;
     unused_flags::note(&args, context);
 
     let inputs = Input::all(&args.files);

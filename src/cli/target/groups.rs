@@ -46,9 +46,10 @@ impl Target {
         match self {
             Target::Directory(dir) => {
                 let logs = dir.standalone_catalog()?.logs_of_group(name).map_err(LogError::from)?;
-                dir.catalog()?
-                    .file
-                    .change(Change::Group(name.into(), GroupChange::Delete { logs, force }))?;
+                dir.catalog()?.change_cursors(&Change::Group(
+                    name.into(),
+                    GroupChange::Delete { logs, force },
+                ))?;
                 Ok(())
             }
             #[cfg(feature = "program")]
@@ -65,7 +66,7 @@ impl Target {
         match self {
             Target::Directory(dir) => {
                 let change = dir.standalone_catalog()?.plan_offset_deletion(name, topic, force);
-                dir.catalog()?.file.change(change.map_err(LogError::from)?)?;
+                dir.catalog()?.change_cursors(&change.map_err(LogError::from)?)?;
                 Ok(())
             }
             #[cfg(feature = "program")]
@@ -115,7 +116,7 @@ impl Directory {
         }
         let (change, reset) = plan.finish();
         if !options.dry_run {
-            self.catalog()?.file.change(change)?;
+            self.catalog()?.change_cursors(&change)?;
         }
         Ok(reset)
     }

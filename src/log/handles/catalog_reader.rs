@@ -275,8 +275,8 @@ impl CatalogReader {
         Ok(self.change_cursors(&change)?.pop().unwrap_or_default())
     }
 
-    /// Sets or deletes cursors, durably. On a full disk, the ballast makes room if one of them has a hold, since the
-    /// held records may be what fills the disk.
+    /// Changes cursors or a group's offsets, durably. On a full disk, the ballast makes room if one of them has a hold,
+    /// since the held records may be what fills the disk.
     pub(crate) fn change_cursors(&self, change: &Change) -> Changed {
         let write = || self.file.change(change.clone());
         match write() {
@@ -292,14 +292,11 @@ impl CatalogReader {
 
     fn is_about_hold(&self, change: &Change) -> bool {
         let Ok(catalog) = self.load() else { return false };
-        let holds = |log: &LogName, cursor: &str| {
-            catalog.get(log).is_ok_and(|log| log.cursor(cursor).is_some_and(|cursor| cursor.hold))
-        };
+        let holds =
+            |name: &str| catalog.logs().any(|log| log.cursor(name).is_some_and(|it| it.hold));
         match change {
-            Change::SetCursors(updates) => {
-                updates.iter().any(|(log, _, update)| holds(log, &update.name))
-            }
-            Change::DeleteCursor { name, cursor, .. } => holds(name, cursor),
+            Change::SetCursors(updates) => updates.iter().any(|(.., update)| holds(&update.name)),
+            Change::DeleteCursor { cursor: name, .. } | Change::Group(name, _) => holds(name),
             _ => false,
         }
     }

@@ -273,12 +273,7 @@ impl Log {
             writer.load_time_index();
         }
         if let Some(damaged) = damage {
-            // Recovery has synced nothing. Sealed segments were synced when they were sealed.
-            view.set_durable_offset(
-                view.segments().last().map_or(view.first_local(), |newest| newest.base),
-            );
-            // A reader has to reach the missing records, to learn of them.
-            view.set_append_offset(lost_end.unwrap_or(view.append_offset()));
+            set_ends_of_damaged(&view, lost_end);
             writer.latch(damaged);
             lock.share(&dir)?;
         } else if ends_in_part_of_batch {
@@ -423,6 +418,15 @@ fn last_before_hole(recovery: &Recovery) -> Option<Offset> {
         return None;
     }
     recovery.damage.iter().map(|damage| damage.segment).max()
+}
+
+fn set_ends_of_damaged(view: &View, lost_end: Option<Offset>) {
+    // Recovery has synced nothing. Sealed segments were synced when they were sealed.
+    view.set_durable_offset(
+        view.segments().last().map_or(view.first_local(), |newest| newest.base),
+    );
+    // A reader has to reach the missing records, to learn of them.
+    view.set_append_offset(lost_end.unwrap_or(view.append_offset()));
 }
 
 fn damaged(dir: &LogDir, recovery: &Recovery) -> Option<LogError> {

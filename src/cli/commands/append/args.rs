@@ -10,6 +10,7 @@ use super::rotation_args::RotationArgs;
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::typed_flags::TypedFlags;
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{Header, LogName};
 use crate::records::partitioner::{PartitionChoice, Partitioner};
@@ -199,11 +200,11 @@ impl AppendArgs {
     }
 
     /// Rejects flags that don't go together. clap can't, since some of them may come from the environment.
-    pub(super) fn check(&self, log: &LogName) -> Result<(), Failure> {
+    pub(super) fn check(&self, context: &Context) -> Result<(), Failure> {
         if self.rotation.is_on() {
             self.check_rotation()?;
         }
-        self.rotation.check(log)?;
+        self.rotation.check(context)?;
 
         let has_lines = self.format == InputFormat::Line;
         if self.delimiter.is_some() && !has_lines {
@@ -238,7 +239,7 @@ impl AppendArgs {
             Some(_) if self.server.server.is_some() => {
                 Err(Failure::usage("--first-offset is for a directory, not for a server"))
             }
-            Some(_) if !log.is_default() => {
+            Some(_) if !context.log.is_default() => {
                 Err(Failure::usage("--first-offset is for a default log: a named one begins at 0"))
             }
             _ => Ok(()),

@@ -9,7 +9,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::suggestions::fill_name;
 use crate::error::StableCode;
-use crate::log::{CatalogReader, LogName, LogSettings};
+use crate::log::{CatalogReader, LogSettings};
 use crate::retention::Retention;
 use crate::retention::rotation::{Obstacle, RotationConfig};
 use crate::text::settings::{parse_retain_age, parse_retain_bytes_flag};
@@ -77,7 +77,8 @@ impl RotationArgs {
     }
 
     /// Rejects flags that don't go with each other, or with this log.
-    pub(super) fn check(&self, log: &LogName) -> Result<(), Failure> {
+    pub(super) fn check(&self, context: &Context) -> Result<(), Failure> {
+        let log = &context.log;
         if self.compress && !self.is_on() {
             let hint = "add --rotate, which also applies the log's limits; or run `proglog pack --compress` afterwards";
             return Err(Failure::usage("--compress needs --rotate").hint(hint));
@@ -91,7 +92,7 @@ impl RotationArgs {
             "store the limit with `proglog logs set NAME {flag} {value}`, and append with --rotate"
         );
         Err(Failure::usage(format!("{flag} is for the default log: {log} has its own limits"))
-            .hint(fill_name(&hint, log.as_str())))
+            .hint(fill_name(&hint, &context.log_in_hints().to_string())))
     }
 
     /// Notes if the log would grow without a limit, which is rarely what `--rotate` is meant for.
@@ -103,7 +104,10 @@ impl RotationArgs {
         let remedy = if context.log.is_default() {
             "--retain-bytes or --retain-age".to_owned()
         } else {
-            fill_name("`proglog logs set NAME --retain-bytes SIZE`", context.log.as_str())
+            fill_name(
+                "`proglog logs set NAME --retain-bytes SIZE`",
+                &context.log_in_hints().to_string(),
+            )
         };
         context
             .note(&format!("the log has no limit, so nothing is removed; set one with {remedy}"));
