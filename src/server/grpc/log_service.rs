@@ -280,9 +280,10 @@ async fn describe(
         offsets_at.push(found.0);
         ends_at.push(service::end_of_span(log, found, timestamp_us).await?.0);
     }
+    // Many callers need no end of a search, and the others can do without it, so a failure only leaves it out.
     let end_of_search = match ends_at.last().zip(timestamps_us.last()) {
         Some((&end, &until_us)) => {
-            Some(service::end_of_search(log, Offset(end), until_us).await?.0)
+            service::end_of_search(log, Offset(end), until_us).await.ok().map(|end| end.0)
         }
         None => None,
     };

@@ -15,8 +15,8 @@ use crate::text::time_point::TimePoint;
 pub(super) struct RangeArgs {
     /// Only records from this time on
     ///
-    /// A record counts by its own time, even if it came late and is stored under a later one. For a cursor or a group, a
-    /// time is a position in the log.
+    /// A record counts by its own time, even if it came late and is stored under a later one. For a cursor or a group,
+    /// a time is a position in the log.
     ///
     /// A time is a date (2026-12-19, '2026-12-19 22:00', RFC 3339), a Unix time, today, yesterday, or how long ago
     /// (90s, 1h30m, 2d). Here and in --until it may also be a time of day: 22:00 or 22:00:30 for the latest that has

@@ -203,8 +203,8 @@ impl TimeIndex {
 }
 
 impl LastCandidates {
-    /// The stored time that has to be looked up, if `position` may not be the end of the search. `position` is where the
-    /// span ends by stored time.
+    /// The stored time that has to be looked up, if `position` may not be the end of the search. `position` is where
+    /// the span ends by stored time.
     pub(crate) fn time_to_look_up(&self, position: Offset) -> Option<u64> {
         if self.offsets.end > position { self.stored_before_us } else { None }
     }

@@ -39,8 +39,8 @@ pub(super) struct ReadLimits {
     /// Whether records are written with their tags.
     pub(super) has_tags: bool,
     pub(super) filter: Option<Arc<RecordFilter>>,
-    /// Whether the client has named a filter, and so expects a response that may end early, and says where. A closed span
-    /// in `offset` needs a filter, too, but is read like any other range.
+    /// Whether the client has named a filter, and so expects a response that may end early, and says where. A closed
+    /// span in `offset` needs a filter, too, but is read like any other range.
     pub(super) is_search: bool,
     pub(super) decoder: Option<Decoder>,
     /// The most steps of a search with that filter.

@@ -116,8 +116,8 @@ impl Scan {
         Ok(VisitEnd::Reached)
     }
 
-    /// Moves past the next offsets before `to` if the time index excludes them. Returns the offset at which to ask again,
-    /// which is after the scan's position.
+    /// Moves past the next offsets before `to` if the time index excludes them. Returns the offset at which to ask
+    /// again, which is after the scan's position.
     fn skip_newer(&mut self, until_us: u64, to: Offset) -> Offset {
         let Some(excluded) = self.view.time_index().first_excluded(self.at, until_us) else {
             return Offset(u64::MAX);
