@@ -38,7 +38,7 @@ fn tune_malloc() {
         // An arena keeps the buffers of a few large requests. Otherwise it would return them to the kernel, and the
         // next request would cause a page fault for each page.
         (M_MMAP_THRESHOLD, 4 << 20, "malloc.mmap_threshold=", "MALLOC_MMAP_THRESHOLD_"),
-        (M_TRIM_THRESHOLD, 4 << 20, "malloc.trim_threshold=", "MALLOC_TRIM_THRESHOLD_"),
+        (M_TRIM_THRESHOLD, 8 << 20, "malloc.trim_threshold=", "MALLOC_TRIM_THRESHOLD_"),
     ] {
         if !tunables.contains(tunable) && std::env::var_os(variable).is_none() {
             // SAFETY: The call only stores a number, and no other thread runs yet.

@@ -329,7 +329,7 @@ impl Restore {
         while let Some(pack) = packs.next().await {
             pack?.for_each(copy.offsets().end..Offset(u64::MAX), |frames| {
                 progress(frames.end().since(copy.offsets().end));
-                copy.append(&frames)
+                copy.append(&frames).map(drop)
             })?;
         }
         Ok(copy.finish()?.end)
@@ -383,7 +383,7 @@ impl Restore {
             for pack in packs {
                 pack.reader.for_each(copy.offsets().end..self.copy_of(log).end, |frames| {
                     progress(frames.end().since(copy.offsets().end));
-                    copy.append(&Frames { starts_segment: false, ..frames })
+                    copy.append(&Frames { starts_segment: false, ..frames }).map(drop)
                 })?;
             }
             copy.finish()?;

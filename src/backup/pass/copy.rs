@@ -357,16 +357,15 @@ impl BackupPass<'_> {
                 if frames.has_batches {
                     self.own(self.backup.mark_batches())?;
                 }
-                match copy.append(&frames) {
+                let n_lost = match copy.append(&frames) {
                     Err(LogError::EntryRefused { reason, .. }) => {
                         return Err(mismatch::rejected(&log.name, &(first..frames.next), &reason));
                     }
                     appended => self.own(appended)?,
-                }
+                };
 
                 report.may_lack_deletes |=
                     frames.compacted_to > ONLY_GAPS && frames.records().any(|it| it.is_none());
-                let n_lost = frames.n_lost();
                 report.n_lost += n_lost;
                 report.n_copied += frames.n_records(first).saturating_sub(n_lost);
                 self.observer.add_progress(frames.end().since(first));

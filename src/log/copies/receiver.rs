@@ -48,6 +48,15 @@ fn plain_bytes(bytes: &[u8]) -> u64 {
     each_frame(bytes).map(of_frame).sum()
 }
 
+/// What a copy has to know about the frames that it appends.
+#[derive(Debug)]
+pub(in crate::log) struct FramesSummary {
+    /// How many of the records are tombstones, which stand for lost ones.
+    pub(in crate::log) n_lost: u64,
+    /// The tag of the record just before the end of the frames, unless that was removed or lost.
+    pub(in crate::log) last_tag: Option<u64>,
+}
+
 impl Frames {
     /// The number of records in verified frames that were requested from `start` on.
     pub(crate) fn n_records(&self, start: Offset) -> u64 {
@@ -60,16 +69,6 @@ impl Frames {
         }
     }
 
-    /// How many of those records are tombstones, which stand for lost ones.
-    pub(crate) fn n_lost(&self) -> u64 {
-        // Only short frames are decoded, since this is asked of all that a backup copies.
-        let short = each_frame(&self.bytes).filter(|frame| frame.len() <= MAX_TOMBSTONE_BYTES);
-        let is_tombstone = |frame: &&[u8]| {
-            frame::decode_with(frame, true).is_ok_and(|record| record.record_type == TYPE_LOST)
-        };
-        short.filter(is_tombstone).count() as u64 + self.end().since(self.next)
-    }
-
     /// Whether the first of these verified frames has the record at `offset`, and not a later one or a tombstone.
     pub(crate) fn begin_with(&self, offset: Offset) -> bool {
         match each_frame(&self.bytes).next().and_then(StoredFrame::decode_verified) {
@@ -78,22 +77,33 @@ impl Frames {
         }
     }
 
-    /// The tag of the record just before their end, unless that was removed or lost. Rejects the frames if they end
-    /// with a whole batch that can't be expanded, since the next response could then not be checked.
-    pub(in crate::log) fn last_tag(&self) -> Result<Option<u64>, LogError> {
-        let tag_of_last = |bytes: &[u8]| {
-            let record = frame::decode(each_frame(bytes).last()?).ok()?;
+    /// Summarizes the frames in one pass. Rejects them if they end with a whole batch that can't be expanded, since the
+    /// next response could then not be checked.
+    pub(in crate::log) fn summary(&self) -> Result<FramesSummary, LogError> {
+        let mut n_lost = self.end().since(self.next);
+        let mut last = None;
+        for frame in each_frame(&self.bytes) {
+            // Only short frames are decoded, since this is asked of all that a backup copies.
+            let is_tombstone = frame.len() <= MAX_TOMBSTONE_BYTES
+                && frame::decode_with(frame, true).is_ok_and(|it| it.record_type == TYPE_LOST);
+            n_lost += u64::from(is_tombstone);
+            last = Some(frame);
+        }
+
+        let tag_of = |frame: &[u8]| {
+            let record = frame::decode(frame).ok()?;
             (record.offset.next() == self.end() && record.record_type != TYPE_LOST)
                 .then(|| record.tag())
         };
-        let Some(stored) = each_frame(&self.bytes).last().and_then(StoredFrame::decode) else {
-            return Ok(tag_of_last(&self.bytes));
+        let Some(stored) = last.and_then(StoredFrame::decode) else {
+            return Ok(FramesSummary { n_lost, last_tag: last.and_then(tag_of) });
         };
         let expansion = stored.expand().map_err(|reason| {
             let reason = format!("record {} can't be read: {reason}", stored.batch.offset);
             LogError::EntryRefused { index: 0, reason }
         })?;
-        Ok(tag_of_last(&expansion.frames))
+        let last_tag = each_frame(&expansion.frames).last().and_then(tag_of);
+        Ok(FramesSummary { n_lost, last_tag })
     }
 
     /// Drops the first frame whose transaction has `number` or a higher one, and all frames after it. Returns whether

@@ -163,8 +163,8 @@ impl LogCopy {
         self.whole_at() <= self.receiver.next()
     }
 
-    /// Verifies frames that have the next offsets, and appends them.
-    pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
+    /// Verifies frames that have the next offsets, and appends them. Returns how many of their records are lost.
+    pub(crate) fn append(&mut self, frames: &Frames) -> Result<u64, LogError> {
         if frames.compacted_to > Offset(0)
             && self.marked_at.is_none()
             && let Some(hold) = self.mark.hold()?
@@ -175,9 +175,11 @@ impl LogCopy {
         if frames.compacted_to > Offset(0) {
             self.packed_from.get_or_insert(self.receiver.next());
         }
-        self.last_tag = frames.last_tag()?;
+        let summary = frames.summary()?;
+        self.last_tag = summary.last_tag;
         self.merge_from = frames.count.and(frames.segment).or(self.merge_from);
-        self.receiver.append(frames)
+        self.receiver.append(frames)?;
+        Ok(summary.n_lost)
     }
 
     /// Drops what this run has copied of a compacted log that can't become whole. The log then doesn't keep a first

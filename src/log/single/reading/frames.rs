@@ -16,6 +16,9 @@ use crate::log::index::ENTRY_BYTES;
 /// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
 const READ_BYTES: usize = 2 << 20;
 
+/// Room for such a read and the rest of a large batch. A buffer that had to double would cost a page fault for each page.
+const MAX_RESERVED_BYTES: u64 = 7 << 19;
+
 /// How a read of frames returns stored batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FrameForm {
@@ -290,8 +293,9 @@ impl Frames {
     #[inline]
     fn reserve(&mut self, n_frames: u64, frame_bytes: u64) {
         if self.bytes.is_empty() {
-            let n_expected = n_frames.saturating_mul(frame_bytes);
-            self.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
+            // The first frame may well be shorter than the average.
+            let n_expected = n_frames.saturating_mul(2 * frame_bytes);
+            self.bytes.reserve(n_expected.min(MAX_RESERVED_BYTES) as usize);
         }
     }
 }

@@ -192,7 +192,7 @@ impl Partition {
     fn send_to(&self, copy: &mut LogCopy) {
         for (info, bytes) in &self.evicted {
             let pack = PackReader::open("pack".into(), info, Arc::new(bytes.clone())).unwrap();
-            pack.for_each(info.offsets(), |frames| copy.append(&frames)).unwrap();
+            pack.for_each(info.offsets(), |frames| copy.append(&frames).map(drop)).unwrap();
         }
         while copy.offsets().end < self.log.next_offset() {
             // Odd ranges split batches and packs.

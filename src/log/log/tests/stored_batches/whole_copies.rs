@@ -85,7 +85,7 @@ fn a_copy_has_the_same_records_and_tags_and_counts_no_more_than_its_source() {
         for range in [0..200, 200..1200, 1200..1207] {
             let frames = whole(&log, range.clone());
             assert_eq!(
-                frames.last_tag().unwrap().unwrap(),
+                frames.summary().unwrap().last_tag.unwrap(),
                 whole(&log, range.end..range.end).previous_tag.unwrap()
             );
             copy.append(&frames).unwrap();
@@ -149,7 +149,7 @@ fn a_batch_of_a_transaction_is_expanded_so_that_a_copy_can_stop_before_it() {
 #[test]
 fn a_last_batch_that_cannot_be_expanded_is_an_error_and_not_a_missing_tag() {
     let (_dir, log) = source();
-    let tag = with_fields(&log, |batch| batch.summary.content_bytes -= 1).last_tag();
+    let tag = with_fields(&log, |batch| batch.summary.content_bytes -= 1).summary();
     assert!(matches!(tag, Err(LogError::EntryRefused { .. })), "{tag:?}");
 }
 
