@@ -329,7 +329,8 @@ fn beside_a_server_the_hint_stores_the_line() {
     let serving = place.serve();
     let said = place.run_with("append --log app --rotate --compress --hold-bytes 1GiB", b"line\n");
     let command = said.stderr.split('`').find_map(|part| part.strip_prefix("proglog "));
-    let mut hinted = place.bare_command(command.expect("a command").split(' '));
+    let words = command.expect("a command").split(' ').map(|word| word.trim_matches('\''));
+    let mut hinted = place.bare_command(words);
     let mut pipe = Pipe(hinted.spawn().expect("it starts"));
     pipe.send("line\n");
     pipe.end().success();
