@@ -342,7 +342,7 @@ stable_codes! {
     /// The body took longer to arrive than `--body-timeout`.
     BodyTooSlow = row("body_too_slow", Failed).http(408)
         .hint("retry, and send it without pauses"),
-    /// The request is for a host name that a server without logins doesn't know. See docs/security.md#cors-and-dns-rebinding.
+    /// A server without logins doesn't know the request's host name. See docs/security.md#cors-and-dns-rebinding.
     ForeignHost = row("foreign_host", Failed).http(403)
         .hint("use the server's address or localhost, or start the server with --http-name for this name"),
     /// A browser sent the request from another origin. See docs/security.md#cors-and-dns-rebinding.

@@ -134,7 +134,7 @@ impl Brokers {
     }
 
     /// Like [`Brokers::ask_any`], for a change. A copy that is still on its way to a slow broker could undo the next
-    /// change, so one broker is asked at a time, beginning with those that the user has given.
+    /// change, so the next broker is asked only after one has failed. Those that the user has given come first.
     pub(super) async fn ask_in_turn<Q: Query>(
         &self,
         query: &Q,

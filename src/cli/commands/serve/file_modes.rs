@@ -18,7 +18,8 @@ pub(super) fn close_new(args: &ServeArgs) {
     }
 }
 
-/// Changes the files that exist. A file system without modes, or a file of another owner, stops no start.
+/// Changes the files that exist, once the server holds their lock. A file system without modes, or a file of another
+/// owner, stops no start.
 pub(super) async fn close_existing(args: &ServeArgs, dir: &Path) {
     if !args.security.has_private_files() {
         return;
