@@ -22,8 +22,9 @@ const MIN_BLOCK_BYTES: usize = 32 << 10;
 /// The size of a compressed block. It compresses about as well as a whole file, or as a Kafka producer's full batch.
 const MAX_BLOCK_BYTES: usize = 1 << 20;
 
-/// The reader of a topic holds a decoded block of each partition. Together they take about this much memory at most.
-const TOPIC_BYTES: usize = 32 << 20;
+/// The most that one block of each partition of a topic takes together. A reader takes turns between the partitions,
+/// and has to cache a large block in between or decode it again.
+const TOPIC_BYTES: usize = 8 << 20;
 
 const WRITE_BYTES: usize = 1 << 20;
 
@@ -352,7 +353,7 @@ mod tests {
     #[test]
     fn blocks_shrink_with_the_number_of_partitions() {
         for (n_partitions, kib) in
-            [(1, 1024), (32, 1024), (33, 512), (128, 256), (1000, 32), (9000, 32)]
+            [(1, 1024), (8, 1024), (9, 512), (128, 64), (1000, 32), (9000, 32)]
         {
             let n_halvings = PackLayout::halvings_for(|number| number < n_partitions);
             assert_eq!(MAX_BLOCK_BYTES >> n_halvings, kib << 10, "{n_partitions} partitions");
