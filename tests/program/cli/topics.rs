@@ -140,7 +140,7 @@ fn settings_and_backups_cover_all_partitions_unless_one_is_named() {
         }
         assert_eq!(place.run_bare("--dir all read --topic t").success(), "a\nb\nc\nd\ne\n");
         run("topics delete t --yes").success();
-        assert_fails(run("backup all"), 5, "`proglog topics restore t --from all --replace ");
+        assert_notes(run("backup all"), "the source no longer has t~2; the backup keeps it");
     });
 }
 
@@ -226,7 +226,15 @@ fn a_pipe_keeps_the_first_partition_of_its_topic() {
 fn a_hint_names_the_first_partition_with_its_number() {
     let place = Place::new();
     fill(&place, "");
-    assert_fails(place.run("read --topic t --partition 0 --offset 9"), 4, "--log t~0 ");
+    let dir = column(&place.run("--log t~0 info --output json").success(), "dir");
+    let store = format!("{dir}/0.store");
+    let mut bytes = fs::read(&store).expect("a store");
+    bytes[10] ^= 1;
+    fs::write(store, bytes).expect("written");
+    for words in ["read --topic t", "repair"] {
+        assert_fails(place.run(words), 3, " --log t~0 ");
+    }
+
     place.run("logs delete t~0 --yes").success();
     assert_notes(place.run("topics list"), "`proglog logs create t~0 ");
     place.run("logs create t~0").success();
@@ -339,7 +347,7 @@ fn a_long_merge_has_each_record_once_and_in_order() {
     in_both_modes(|place, to| {
         place.run(&format!("topics create t --partitions 2{to}")).success();
         let mut all = String::new();
-        for (turn, log) in ["t~1", "t", "t~1", "t"].into_iter().enumerate() {
+        for (turn, log) in ["t~1", "t~0", "t~1", "t~0"].into_iter().enumerate() {
             let length = |number: usize| if number == 70 { 1_200_000 } else { number * 7 };
             let line = |number| format!("{turn} {number} {}\n", "x".repeat(length(number)));
             let lines = String::from_iter((0..500).map(line));

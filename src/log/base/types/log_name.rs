@@ -38,7 +38,7 @@ impl LogName {
             "" => "it is empty",
             "." | ".." => "it stands for a directory",
             _ if topic.ends_with(FIRST_PARTITION) => {
-                "the log of partition 0 has the name of its topic, without ~0"
+                "only a command that takes one log knows ~0; elsewhere, partition 0 has the name of its topic"
             }
             _ if !topic.bytes().all(is_allowed) => "only A-Z a-z 0-9 . _ - are allowed",
             _ if topic.len() > MAX_NAME_BYTES => "it is longer than 249 characters",
