@@ -80,7 +80,7 @@ fn an_id_in_a_header_counts_and_one_of_a_json_schema_does_not() {
             place.run(&format!("topics create {topic}{to}")).success();
         }
         let of_json = schema_line("j-value", 2, "{}").replace("AVRO", "JSON");
-        append(place, "_schemas", &(schema_line("a-value", 1, "\"int\"") + &of_json), to);
+        append(place, "_schemas", &[schema_line("a-value", 1, "\"int\""), of_json].concat(), to);
         let search = || place.run(&format!("read -t t --grep PAID --format %o{to}"));
         append(place, "t", &format!("{}\n", json!({"value": framed(2, b"\"PAID\"")})), to);
         assert_eq!(search().success(), "0\n");
