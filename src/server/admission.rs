@@ -335,6 +335,13 @@ impl Caller {
         self.may_by_file(log, need) || self.may_by_stored_rules(Resource::Log(log), need)
     }
 
+    /// Like [`Caller::surely_may`], on a consumer group.
+    pub(super) fn surely_may_in_group(&self, group: &str, need: Need) -> bool {
+        let Some((guard, identity)) = &self.identity else { return true };
+        let on = Resource::Group(group);
+        guard.file_allows(identity, on, need) || self.may_by_stored_rules(on, need)
+    }
+
     pub(super) fn may_by_file(&self, log: &LogName, need: Need) -> bool {
         let Some((guard, identity)) = &self.identity else { return true };
         guard.file_allows(identity, Resource::Log(log), need)
@@ -425,8 +432,13 @@ impl Caller {
     /// Whether the caller may delete a group's offset in a log, as part of deleting the group. The policy file asks for
     /// a permission on the log, but Kafka only for the one on the group.
     pub(super) fn may_delete_with_group(&self, group: &str, log: &LogName) -> bool {
+        self.surely_may_delete_with_group(group, log) || self.may(log, Need::Read)
+    }
+
+    /// Like [`Caller::may_delete_with_group`], for an extra as in [`Caller::surely_may`].
+    pub(super) fn surely_may_delete_with_group(&self, group: &str, log: &LogName) -> bool {
         (!log.is_default() && self.may_by_stored_rules(Resource::Group(group), Need::DeleteGroup))
-            || self.may(log, Need::Read)
+            || self.surely_may(log, Need::Read)
     }
 
     /// Like [`Caller::may_delete_with_group`], but a denial is counted and logged. The request hasn't named the log, so

@@ -45,6 +45,7 @@ def check_a_second_step_says_how_many_records_a_setting_removes() -> None:
             expect(page.get_by_label("Keep records for")).to_have_value("1h")
             assert settings()["retain_age"] == "36500d"
             press(page, "Save")
+            page.get_by_role("button", name="Save and remove").dispatch_event("click", {"detail": 2})
             press(page, "Save and remove")
             expect(dialog).to_have_count(0)
             assert settings()["retain_age"] == "1h"
@@ -137,7 +138,7 @@ def check_the_tab_and_its_dialog_follow_the_command_line() -> None:
             press(page, "Configure")
             expect(page.get_by_label("Keep records for")).to_have_value("8d")
             page.get_by_label("Longest record").fill("2KiB")
-            run(f"proglog topics set orders --retain-age 9d --compress --partitions 2 {TO}")
+            run(f"proglog topics set orders --retain-age 9d --compress --partitions 2 --max-record-bytes 4KiB {TO}")
             expect(page.get_by_label("Keep records for")).to_have_value("9d")
             expect(page.get_by_label("Compress")).to_have_value("true")
             expect(page.get_by_label("Partitions")).to_have_value("2")

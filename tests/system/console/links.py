@@ -98,8 +98,9 @@ def check_a_starting_point_is_what_since_takes() -> None:
             pinned = midnight.replace(hour=10, minute=30).isoformat(" ", "minutes")
             expect(page.get_by_label("From offset or time")).to_have_value(f"{pinned[:16]} {pinned[16:]}")
             link = page.url
-            search(page, offset="25:30")
-            expect(values(page)).to_have_count(5)
+            for typed, n_records in ("25:30", 5), ("010:30", 20):
+                search(page, offset=typed)
+                expect(values(page)).to_have_count(n_records)
             search(page, offset="soon")
             expect(page.get_by_role("alert")).to_contain_text("`soon` is not a time: use 22:00")
         with visit(link, timezone_id="Asia/Kathmandu") as page:

@@ -208,4 +208,4 @@ def check_a_reader_has_no_buttons_for_changes() -> None:
         press(page, "Create topic")
         page.get_by_label("Name").fill("team-a")
         press(page, "Create")
-        expect(page.get_by_role("heading")).to_have_text("Topics / team-a")
+        expect(page.get_by_role("heading")).to_have_text(["Topics / team-a"])

@@ -76,6 +76,9 @@ export function ask(title, content, action, submit) {
   const buttons = element("div", { class: "row end" });
   const form = element("form", {}, element("h2", {}, title), body, outcome, buttons);
 
+  // The second half of a double click must not confirm a step that has just appeared.
+  const click = (/** @type {Event} */ event) =>
+    event instanceof UIEvent && event.detail > 1 && step !== first && event.preventDefault();
   const enter = (/** @type {Step} */ next) => {
     step = next;
     const [text, style] = step.action;
@@ -83,7 +86,7 @@ export function ask(title, content, action, submit) {
     const cancel = button("Cancel", () => modal.close());
     body.replaceChildren(...step.content);
     outcome.replaceChildren();
-    buttons.replaceChildren(...edit, cancel, element("button", { class: style }, text));
+    buttons.replaceChildren(...edit, cancel, element("button", { class: style, click }, text));
     if (!form.isConnected) return;
     // No button gets the focus, so that a second Enter confirms nothing unread.
     body.tabIndex = -1;

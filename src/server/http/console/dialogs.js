@@ -122,7 +122,7 @@ function configurationOf({ partitions, settings, waiting_retention, kafka_settin
 }
 
 /**
- * The fields follow what others change while the dialog is open.
+ * The fields that the user hasn't edited follow what others change while the dialog is open.
  * @param {Topic} topic
  * @param {() => Promise<Topic>} read
  */
@@ -143,8 +143,20 @@ export function configureTopic(topic, read) {
     if (!needs_confirmation) return save();
     return { content: removalViews(removals), action: ["Save and remove", "danger"], submit: save };
   });
+
+  /** @type {Set<EventTarget | null>} */
+  const edited = new Set();
+  fields.addEventListener("input", ({ target }) => edited.add(target));
+  const refresh = async () => {
+    const parts = configurationOf((topic = await read()));
+    // `show` leaves a control alone if it is given an equal one.
+    for (const control of fields.querySelectorAll("[name]")) {
+      const selector = `[name=${control.getAttribute("name")}]`;
+      if (edited.has(control)) parts[0].querySelector(selector)?.replaceWith(control.cloneNode(true));
+    }
+    show(fields, ...parts);
+  };
   // The view behind the dialog shows an error, and so does saving.
-  const refresh = async () => show(fields, ...configurationOf((topic = await read())));
   poll(signal, refresh, () => {});
 }
 

@@ -93,15 +93,16 @@ pub(super) async fn get_group(context: Context, request: Request) -> Result<Resp
     let logs = app.logs.set()?;
     let group = logs.describe_group(name.clone(), caller.clone()).await?;
 
-    let may_use = caller.may_in_group(&name, Need::UseGroup);
-    let may_read = |topic: &str| LogName::new(topic).is_ok_and(|it| caller.may(&it, Need::Read));
+    let may_use = caller.surely_may_in_group(&name, Need::UseGroup);
+    let may_read =
+        |topic: &str| LogName::new(topic).is_ok_and(|it| caller.surely_may(&it, Need::Read));
     let topics = group.summary.topics.iter().map(|lag| lag.topic.clone());
     let may_reset = topics.filter(|topic| may_use && may_read(topic)).collect();
     // The group may also have offsets in topics that the caller can't see.
     let catalog = logs.backend.cached_catalog().unwrap_or_default();
     let its_logs = catalog.logs_of_group(&name).unwrap_or_default();
-    let may_delete = caller.may_in_group(&name, Need::DeleteGroup)
-        && its_logs.iter().all(|(log, _)| caller.may_delete_with_group(&name, log));
+    let may_delete = caller.surely_may_in_group(&name, Need::DeleteGroup)
+        && its_logs.iter().all(|(log, _)| caller.surely_may_delete_with_group(&name, log));
 
     let mut described = GroupDocument::from(group);
     described.may_reset = Some(may_reset);
