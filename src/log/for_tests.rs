@@ -52,5 +52,13 @@ pub fn pack_without_counts(dir: &Path, name: &LogName) -> Result<(), LogError> {
     let log = logs.open_entry(catalog.get(name)?, LogConfig::default())?;
     log.seal()?;
     let layout = PackLayout { omits_count: true, ..PackLayout::default() };
-    log.pack(&PackOptions { compress: true, layout, ..PackOptions::default() }).map(drop)
+    let options =
+        with_small_blocks(PackOptions { compress: true, layout, ..PackOptions::default() });
+    log.pack_in_layout(&options, &mut |_| ControlFlow::Continue(())).map(drop)
+}
+
+/// The same options with compressed blocks of 32 KiB, as in a topic with many partitions.
+#[must_use]
+pub fn with_small_blocks(options: PackOptions) -> PackOptions {
+    PackOptions { layout: options.layout.with_small_blocks(), ..options }
 }

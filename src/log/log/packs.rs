@@ -28,6 +28,9 @@ use crate::log::single::reading::frames::Frames;
 use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::writing::writer::unix_micros;
 
+/// The free space that a pass needs before it spends some on a new catalog and its folder.
+const MARK_BYTES: u64 = 64 << 10;
+
 impl Log {
     /// Runs one pass, which rewrites sealed segments as compressed or compacted packs. Appends and reads go on
     /// meanwhile. Call [`Log::seal`] first to include the newest records.
@@ -55,8 +58,11 @@ impl Log {
         progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
     ) -> Result<Packed, LogError> {
         let mut options = options.clone();
-        if !options.layout.has_columns && self.would_compress(&options) {
-            // The pass may have to free a full disk, so it does without columns if the catalog can't be written.
+        // The pass may have to free a full disk, so it does without columns if the catalog can't be written.
+        if !options.layout.has_columns
+            && options.free_bytes >= MARK_BYTES
+            && self.would_compress(&options)
+        {
             options.layout.has_columns = self.mark_columns().is_ok();
         }
         self.pack_in_layout(&options, progress)

@@ -198,8 +198,7 @@ impl Packer {
         if !catalog.uses(feature)
             && let Some(term) = table.leading_term()
             && table.may_store(feature)
-            && (table.bucket().is_some()
-                || catalog.logs().any(|log| catalog.is_compressed(log, does_any_compress)))
+            && catalog.logs().any(|log| catalog.is_compressed(log, does_any_compress))
             && let Err(error) = table.commit_as_leader(term, Change::Use(feature))
         {
             tracing::debug!(%error, "records aren't compressed in columns yet");

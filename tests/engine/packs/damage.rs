@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use proglog::testing::log::{
     Consent, DumpedBlock, Log, LogConfig, LogError, LogReader, Offset, Record, Verdict,
-    dump_blocks, repair,
+    dump_blocks, repair, with_small_blocks,
 };
 use proglog::testing::private_methods::*;
 
@@ -21,7 +21,7 @@ fn packed(compress: bool) -> (LogDir, Vec<Record>, Vec<DumpedBlock>) {
     log.seal().expect("a seal");
     let mut options = compaction(1);
     options.compress = compress;
-    pack_fully(&log, &options);
+    pack_fully(&log, &with_small_blocks(options));
     let mut blocks = Vec::new();
     let on_block = &mut |block| {
         blocks.push(block);

@@ -45,7 +45,10 @@ fn a_reader_finds_the_pack_while_only_some_inputs_are_removed() {
         let merging = LogConfig { segment_bytes: 1 << 20, ..config() };
         let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), merging).expect("a log");
         disk.fail_after(n_removals, Call::Remove, 5);
-        let is_done = log.pack(&compaction(1)).is_ok();
+        // A pass that compresses would first write the catalog, and do without it after a failure.
+        let mut options = compaction(1);
+        options.compress = false;
+        let is_done = log.pack(&options).is_ok();
         // These records are the only ones of their keys.
         for record in history.iter().skip(1).step_by(4) {
             assert_eq!(reader.read(record.offset).expect("a record that stays"), *record);

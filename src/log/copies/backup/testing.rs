@@ -166,3 +166,10 @@ pub(crate) fn describe(fs: Arc<dyn FileSystem>, dir: &Path) -> String {
     let cursor = catalog.get(&name("in")).unwrap().cursor("app");
     format!("{text}cursor {}", cursor.map_or(Offset(0), |cursor| cursor.offset))
 }
+
+impl super::LogCopy {
+    /// Lets the copy compress less well than its source, as that of a topic with many partitions may.
+    pub(crate) fn use_small_blocks(&mut self) {
+        self.receiver.layout = self.receiver.layout.with_small_blocks();
+    }
+}

@@ -27,7 +27,7 @@ pub(crate) fn frames(base: u64, values: &[&[u8]], time_us: u64) -> Frames {
 
 pub(crate) fn pack_of_frames(base: u64, frames: &Frames) -> (PackInfo, Vec<u8>) {
     // The golden packs have no count.
-    let layout = PackLayout { omits_count: true, ..PackLayout::default() };
+    let layout = PackLayout { omits_count: true, ..PackLayout::default() }.with_small_blocks();
     let mut builder = PackBuilder::new(Offset(base), layout, TIME_US);
     builder.add(frames).expect("valid frames");
     builder.finish().expect("a pack")

@@ -44,6 +44,11 @@ impl PackLayout {
     pub(in crate::log) const GAP: PackLayout =
         PackLayout { omits_count: true, has_columns: false, n_halvings: 0 };
 
+    /// The same layout with the smallest blocks, of which a test needs only a few records to fill several.
+    pub(crate) const fn with_small_blocks(self) -> PackLayout {
+        PackLayout { n_halvings: (MAX_BLOCK_BYTES / MIN_BLOCK_BYTES).ilog2(), ..self }
+    }
+
     /// The `n_halvings` for a topic. `has_partition` says whether it has the partition with a number.
     pub(in crate::log) fn halvings_for(has_partition: impl Fn(u32) -> bool) -> u32 {
         let is_too_large = |n_halvings: &u32| {

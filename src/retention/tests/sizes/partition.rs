@@ -181,6 +181,7 @@ impl Partition {
         backup.add_baselines(&self.baselines().of_one(self.entry().id)).unwrap();
         backup.create(self.entry(), self.start()).unwrap();
         let mut copy = backup.open_log(self.entry()).unwrap();
+        copy.use_small_blocks();
         self.send_to(&mut copy);
         copy.finish().unwrap();
         backup.update(std::slice::from_ref(self.entry()), None).unwrap();

@@ -18,7 +18,8 @@ use crate::error::StableCode;
 use crate::log::copies::backup::cut::Decided;
 use crate::log::copies::bucket::{BucketCopy, Key, Manifest, ManifestLog};
 use crate::log::{
-    Catalog, LogEntry, LogError, LogId, LogName, Offset, Outcomes, PackLayout, SegmentInfo,
+    Catalog, Change, LogEntry, LogError, LogId, LogName, Offset, Outcomes, PackLayout, SegmentInfo,
+    StoredFeature,
 };
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::{Logs, ServiceError};
@@ -92,6 +93,7 @@ impl Cut {
             .with_table(move |table| pressure::prepare_early_packs(table, early, evicts))
             .await?;
 
+        mark_columns(logs).await;
         let n_truncations = served.n_truncations();
         let n_removals = served.removals.count(logs.backend.cached_catalog());
         let (stable, catalog) = logs.cut(|_| true).await?;
@@ -288,6 +290,19 @@ impl CutLog {
             .replacement
             .as_ref()
             .is_some_and(|new| new.end >= self.end && !self.decided.is_overtaken(new.compacted_to))
+    }
+}
+
+/// Puts blocks in columns into use if that is allowed, since a bucket has all records compressed.
+async fn mark_columns(logs: &Logs) {
+    let backend = &logs.backend;
+    let feature = StoredFeature::ColumnBlocks;
+    if backend.cached_catalog().is_some_and(|catalog| !catalog.uses(feature))
+        && backend.may_store(feature)
+        && let Some(term) = backend.leading_term()
+        && let Err(error) = backend.commit_as_leader(term, Change::Use(feature)).await
+    {
+        tracing::debug!(%error, "the bucket's records aren't compressed in columns yet");
     }
 }
 

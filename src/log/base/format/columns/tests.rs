@@ -1,3 +1,5 @@
+//! Columns give back the frames that they were made of, and nothing else.
+
 use super::*;
 use crate::log::base::format::frame::BatchFields;
 use crate::log::base::format::headers::Header;

@@ -7,6 +7,7 @@ use crate::log::base::format::frame::{self, Stamp};
 use crate::log::base::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, PackHead};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{OsFileSystem, testing::file_of};
+use crate::log::for_tests::with_small_blocks;
 use crate::log::frames::expansion_cache::with_table;
 use crate::log::segment::Segment;
 use crate::log::segment::pack::Pack;
@@ -143,7 +144,7 @@ fn small_blocks_verify_and_passes_leave_the_cache_to_readers() {
         verdict(&disk);
         log.seal().unwrap();
         let options = PackOptions { compress: true, compact: true, ..PackOptions::default() };
-        assert!(log.pack(&options).unwrap().n_packs > 0);
+        assert!(log.pack(&with_small_blocks(options)).unwrap().n_packs > 0);
         verdict(&disk);
     });
     assert_eq!(n_misses, 2, "a pass looks up only the times of the first and the last record");

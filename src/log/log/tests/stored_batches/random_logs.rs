@@ -4,6 +4,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::log::copies::receiver::Receiver;
+use crate::log::for_tests::with_small_blocks;
 use crate::log::fs::{Access, FileSystem, OsFileSystem};
 use crate::log::single::packing::merge::GapPolicy;
 use crate::log::{Append, Consent, FrameForm, PackOptions, SyncPolicy, repair, verify};
@@ -202,6 +203,7 @@ fn a_run_has_no_records_from_before_a_tail_truncation() {
 fn copy_of(source: &LogReader, ends: &[Offset]) -> TempDir {
     let (dir, log) = new_log(LogConfig::default());
     let mut copy = Receiver::new(Arc::new(log));
+    copy.layout.has_columns = true;
     for (step, end) in ends.iter().enumerate() {
         let form = FrameForm::accepted(step != 1, step != 2);
         while copy.next() < *end {
@@ -238,7 +240,7 @@ fn a_copy_stores_compressed_blocks_as_they_are() {
     let (dir, log) = new_log(LogConfig::default());
     log.append(&Append::new(&vec![NewRecord::new(&[b'v'; 100]); 2000])).unwrap();
     log.seal().unwrap();
-    log.pack(&PackOptions { compress: true, ..PackOptions::default() }).unwrap();
+    log.pack(&with_small_blocks(PackOptions { compress: true, ..PackOptions::default() })).unwrap();
     let source = reader(&dir);
     let mut stopped = source.frames(Offset(0)..Offset(2000)).unwrap();
     assert!(stopped.stop_at_transaction(0) && stopped.blocks.is_empty());
