@@ -349,7 +349,7 @@ stable_codes! {
     ForeignOrigin = row("foreign_origin", Failed).http(403)
         .hint("leave out `Origin` if the client is no browser, or start the server with --http-origin for this page"),
     /// The body is missing, or doesn't match its Content-Type. The message names the line or record.
-    MalformedBody = row("malformed_body", Failed).http(400).grpc(InvalidArgument),
+    MalformedBody = row("malformed_body", Failed).http(400),
     /// The path doesn't support this method. The header `Allow` lists those that it does.
     MethodNotAllowed = row("method_not_allowed", Failed).http(405),
     /// There is nothing at this path.
@@ -390,6 +390,8 @@ stable_codes! {
     /// seconds, milliseconds or nanoseconds. The check is skipped if any record of the request has an `offset` or a
     /// `term`, because such records were read from a log and are being copied.
     TimestampUnit = row("timestamp_unit", Failed).grpc(InvalidArgument),
+    /// The call has several messages, although its method takes only one.
+    TooManyMessages = row("too_many_messages", Failed).grpc(InvalidArgument),
     /// The connection has as many long-lived streams as `--max-streams` allows. Open another channel.
     TooManyStreams = row("too_many_streams", Failed).grpc(ResourceExhausted),
     /// A `GetLog` request asks for the offsets of too many timestamps.

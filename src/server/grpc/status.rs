@@ -66,7 +66,7 @@ pub(super) fn too_many_logins() -> Status {
 pub(super) fn too_many_messages() -> Status {
     let message = "the call has several messages, but its method takes one: nothing was done";
     let hint = "make a call for each message, or use ProduceBatch or ProduceStream for records";
-    with_code(&StableCode::MalformedBody, message, hint)
+    with_code(&StableCode::TooManyMessages, message, hint)
 }
 
 /// The status of a message that is too long for its method.
