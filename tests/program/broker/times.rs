@@ -183,7 +183,7 @@ fn a_record_keeps_its_arrival_in_a_log_that_is_ahead_unless_its_topic_has_log_ap
         let line = format!("POST /v1/logs/{TOPIC}/records");
         let appended = broker.0.call(0, &line, "Content-Type: text/plain\r\n", "a");
         assert_eq!(block_on(appended).map(|(status, _)| status), Some(201));
-        let read = format!("--log {TOPIC} read --offset=-1 --format json");
+        let read = format!("--log {TOPIC}~0 read --offset=-1 --format json");
         block_on(broker.0.run(0, &read)).expect("a record").contains("created_ms")
     };
     assert!(kept_arrival());
