@@ -56,7 +56,7 @@ pub struct RecordFilter {
 #[derive(Clone, Debug)]
 pub(crate) struct Pattern {
     pub(crate) regex: Regex,
-    /// An upper bound on the size of its two automata.
+    /// An upper bound on the size of its two automata. The search for its few literals is tiny beside them.
     pub(crate) compiled_bytes: usize,
     /// Finds the literals of which each matching value has one, if there are such.
     literals: Option<Regex>,

@@ -4,7 +4,7 @@
 //! - `api`: what each call promises, and what it rejects
 //! - `model`: random operations, compared with a plain vector
 //! - `many_segments`: more segments than open files, and segments that are removed while they are read
-//! - `read_ahead`: a scan that is long enough for helper threads
+//! - `long_scans`: a scan that is long enough for helper threads
 //! - `tail_truncation`: the newest records are truncated while other calls are running
 //! - `batches`: a batch is in the log as a whole or not at all
 //! - `committed`: what users see while consensus decides, and syncs on demand
@@ -61,6 +61,7 @@ mod gate;
 mod go_original;
 #[cfg(feature = "program")]
 mod log_set;
+mod long_scans;
 mod lost_files;
 mod machines;
 mod many_segments;
@@ -75,7 +76,6 @@ mod power_cuts;
 mod preallocation;
 #[cfg(feature = "program")]
 mod producers;
-mod read_ahead;
 mod repair;
 mod replaced;
 mod resume;

@@ -23,7 +23,6 @@ pub(in crate::log) struct NumberedRecord {
 impl NumberedRecord {
     /// Keeps the first record with the highest number.
     #[inline]
-    #[inline]
     pub(super) fn note_highest(highest: &mut Option<NumberedRecord>, record: &RecordRef<'_>) {
         let number = record.transaction();
         if number > highest.map_or(0, |highest| highest.number) {

@@ -32,7 +32,7 @@ impl FrameLengths {
     }
 
     /// Adds the next record, with the length of its frame. In a stored batch, that is 0 for all records but the last.
-    #[inline]
+    #[inline(always)]
     pub(in crate::log) fn note(&mut self, frame_bytes: u64) {
         if let Some(lengths) = &mut self.lengths {
             put_varint(lengths, frame_bytes);

@@ -88,8 +88,9 @@ impl<'a> Sieve<'a> {
         bytes: &[u8],
         place: Range<usize>,
     ) -> bool {
+        let Some(selector) = self.selector else { return true };
         // The selector gets a copy, so that the fields of all other records can stay in registers.
-        self.selector.is_none_or(|it| self.may_match(bytes, place) && it.matches(&{ *record }))
+        self.may_match(bytes, place) && selector.matches(&{ *record })
     }
 
     /// Returns `false` only if the record at `place` has none of the literals.

@@ -31,6 +31,7 @@ impl Entry {
         bytes
     }
 
+    #[inline]
     pub(in crate::log) fn from_bytes(bytes: EntryBytes) -> Entry {
         let [r0, r1, r2, r3, position @ ..] = bytes;
         Entry {

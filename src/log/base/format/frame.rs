@@ -16,8 +16,8 @@ mod run;
 mod tail;
 
 pub(in crate::log) use decode::{
-    MAX_NUMBERS_BYTES, MAX_UNCHECKSUMMED_TAIL_BYTES, decode, decode_with, has_right_checksum,
-    is_unchecksummed_tail, numbers_after_value, rest_of,
+    MAX_NUMBERS_BYTES, MAX_UNCHECKSUMMED_TAIL_BYTES, decode, decode_in_run, decode_with,
+    has_right_checksum, is_unchecksummed_tail, numbers_after_value, rest_of,
 };
 pub(in crate::log) use encode::{
     BatchFields, Stamp, encode, encode_again, encode_into, encode_with_rest,

@@ -39,12 +39,14 @@ pub struct Headers<'a> {
 }
 
 impl<'a> Headers<'a> {
+    #[inline]
     pub(in crate::log) const fn encoded(encoded: &'a [u8]) -> Self {
         Headers { encoded, listed: &[] }
     }
 
     /// Headers from a list, for a record that wasn't read from a frame.
     #[must_use]
+    #[inline]
     pub const fn listed(listed: &'a [Header]) -> Self {
         Headers { encoded: &[], listed }
     }
@@ -65,6 +67,7 @@ impl<'a> Headers<'a> {
 
     /// Whether there are no headers.
     #[must_use]
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.encoded.first() != Some(&TAG_HEADER) && self.listed.is_empty()
     }

@@ -169,12 +169,15 @@ fn put_long_varint(out: &mut [u8], mut number: u64) -> usize {
     n_bytes
 }
 
-/// Appends a varint to a buffer. A fixed number of bytes is copied without a call.
+/// Appends a varint to a buffer. A short one takes no call.
 #[inline]
 pub(in crate::log) fn put_varint(buffer: &mut Vec<u8>, number: u64) {
     match number {
         0..0x80 => buffer.push(number as u8),
-        0x80..0x4000 => buffer.extend_from_slice(&[number as u8 | 0x80, (number >> 7) as u8]),
+        0x80..0x4000 => {
+            buffer.push(number as u8 | 0x80);
+            buffer.push((number >> 7) as u8);
+        }
         _ => {
             let mut out = [0; 10];
             let n_bytes = put_long_varint(&mut out, number);

@@ -36,24 +36,28 @@ impl Offset {
     /// The offset of the record after this one. The greatest offset is its own successor, since
     /// no record can follow it.
     #[must_use]
+    #[inline]
     pub const fn next(self) -> Offset {
         Offset(self.0.saturating_add(1))
     }
 
     /// The offset `n_records` after this one.
     #[must_use]
+    #[inline]
     pub const fn plus(self, n_records: u64) -> Offset {
         Offset(self.0.saturating_add(n_records))
     }
 
     /// How many records lie between `earlier` and this offset; 0 if `earlier` isn't earlier.
     #[must_use]
+    #[inline]
     pub const fn since(self, earlier: Offset) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
 
     /// The offset relative to `base`, if a segment that starts there can hold it.
     #[must_use]
+    #[inline]
     pub(crate) fn relative_to(self, base: Offset) -> Option<RelativeOffset> {
         let relative = self.0.checked_sub(base.0)?;
         u32::try_from(relative).ok().map(RelativeOffset)

@@ -48,13 +48,13 @@ impl FrameCursor {
             && frame::has_value(bytes)
             && admits(bytes)
         {
-            let Ok(record) = frame::decode_with(bytes, true) else { break };
-            if record.offset != expected || record.checksum.is_none() {
+            let Some(mut record) = frame::decode_in_run(bytes) else { break };
+            if record.offset != expected {
                 break;
             }
             let place = last.end..last.end + bytes.len();
-            let position = Position(first + place.start as u64);
-            let record = RecordRef { segment, position, ..record };
+            record.segment = segment;
+            record.position = Position(first + place.start as u64);
             if sieve.selects(&record, frames, place.clone()) && !take(&record) {
                 break;
             }
@@ -68,7 +68,7 @@ impl FrameCursor {
         self.position = first + last.end as u64;
         self.expected = expected;
         let position = Position(first + last.start as u64);
-        let record = frame::decode_with(&frames[last], true).ok()?;
+        let record = frame::decode_in_run(&frames[last])?;
         self.timestamp_us = record.timestamp_us.unwrap_or(self.timestamp_us);
         Some(RecordRef { segment, position, ..record })
     }

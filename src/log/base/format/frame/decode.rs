@@ -105,6 +105,17 @@ pub(in crate::log) fn rest_of<'a>(frame: &'a [u8], record: &RecordRef<'_>) -> &'
     &frame[end - key_bytes - record.headers.as_encoded().len()..end]
 }
 
+/// [`decode_with`] for a frame of a run, whose checksum is verified. Leaving out the reason for a failure spares two
+/// copies of the record.
+#[inline(always)]
+pub(in crate::log) fn decode_in_run(frame: &[u8]) -> Option<RecordRef<'_>> {
+    let mut record = empty_record();
+    parse_into(frame.get(PREFIX_BYTES as usize..)?, &mut record).ok()?;
+    record.frame_bytes = frame.len() as u64;
+    record.checksum?;
+    Some(record)
+}
+
 /// Why a frame isn't a record, if `reason` stopped the parser.
 ///
 /// If the payload ends like one of proglog, a wrong checksum is reported rather than the field at which the parser
@@ -167,11 +178,17 @@ fn hides_a_checksum(frame: &[u8]) -> bool {
 #[inline(always)]
 pub(super) fn parse(payload: &[u8]) -> Result<RecordRef<'_>, CorruptReason> {
     let mut record = empty_record();
+    parse_into(payload, &mut record)?;
+    Ok(record)
+}
+
+#[inline(always)]
+fn parse_into<'a>(payload: &'a [u8], record: &mut RecordRef<'a>) -> Result<(), CorruptReason> {
     let mut fields = Fields { rest: payload };
     if fields.take_tag(TAG_VALUE) {
         record.value = fields.bytes_not_empty()?;
     }
-    parse_numbers(&mut fields, &mut record)?;
+    parse_numbers(&mut fields, record)?;
     if fields.take_tag(TAG_KEY) {
         record.key = Some(fields.bytes()?);
     }
@@ -182,10 +199,10 @@ pub(super) fn parse(payload: &[u8]) -> Result<RecordRef<'_>, CorruptReason> {
         record.checksum = Some(u32::from_le_bytes(fields.fixed()?));
     }
     match fields.rest.first() {
-        None if record.record_type == TYPE_LOST && !is_bare(&record) => {
+        None if record.record_type == TYPE_LOST && !is_bare(record) => {
             Err(CorruptReason::Malformed("a tombstone that has content"))
         }
-        None => Ok(record),
+        None => Ok(()),
         Some(tag) => Err(why_not_a_field(*tag, record.checksum.is_some())),
     }
 }
@@ -233,8 +250,8 @@ fn parse_transaction(fields: &mut Fields<'_>) -> Result<u64, CorruptReason> {
     if fields.take_tag(TAG_TRANSACTION) { fields.number_not_zero() } else { Ok(0) }
 }
 
-/// Whether the record has neither value nor key nor headers.
-#[cold]
+/// Whether the record has neither value nor key nor headers. A call would force every record out of the registers.
+#[inline(always)]
 fn is_bare(record: &RecordRef<'_>) -> bool {
     record.value.is_empty() && record.key.is_none() && record.headers.is_empty()
 }
@@ -309,7 +326,7 @@ fn why_not_a_field(tag: u8, is_after_checksum: bool) -> CorruptReason {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn empty_record<'a>() -> RecordRef<'a> {
     RecordRef {
         value: &[],

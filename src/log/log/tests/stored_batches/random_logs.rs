@@ -147,7 +147,7 @@ fn a_scan_in_runs_sees_the_same_records_damage_and_losses() {
 
 /// Other threads verify checksums for a scan after its first 4 MiB.
 #[test]
-fn a_run_stops_at_damage_that_was_read_ahead() {
+fn a_run_stops_at_damage_that_another_thread_has_read() {
     let (dir, log) = new_log(LogConfig::default());
     log.append(&Append::new(&vec![NewRecord::new(&[b'v'; 4000]); 2500])).unwrap();
     let store = OsFileSystem.open(&dir.path().join("0.store"), Access::ReadWrite).unwrap();

@@ -62,15 +62,14 @@ struct Piece {
 }
 
 impl Pieces {
-    /// Starts threads for the visible records from a cursor on, which end before `until` and the position `end`.
-    /// Returns `None` if that wouldn't pay.
+    /// Starts threads for the visible records from a cursor on. Returns `None` if that wouldn't pay.
     pub(super) fn start(
         files: &Arc<OpenFiles>,
         base: Offset,
-        at: RecordPosition,
-        (until, end): (Offset, u64),
+        unread: Range<RecordPosition>,
     ) -> Option<Pieces> {
-        let n_bytes = end.checked_sub(at.position.0).filter(|it| *it >= LONG_SCAN_BYTES)?;
+        let Range { start: at, end: RecordPosition { offset: until, position: end } } = unread;
+        let n_bytes = end.0.checked_sub(at.position.0).filter(|it| *it >= LONG_SCAN_BYTES)?;
         let records_per_piece = until.since(at.offset) / (n_bytes / PIECE_BYTES);
         // Long frames take little time apart from reading, which more threads wouldn't speed up.
         if records_per_piece < 4 {

@@ -213,8 +213,8 @@ impl ScanPosition {
         // Attempts get rarer, since those in a segment of stored batches all fail.
         self.pieces_from = position.saturating_mul(2);
         let at = RecordPosition { offset: self.cursor.expected(), position: Position(position) };
-        let pieces = Pieces::start(&self.files, self.segment.base, at, (self.until, self.end));
-        self.pieces = pieces.map(Box::new);
+        let end = RecordPosition { offset: self.until, position: Position(self.end) };
+        self.pieces = Pieces::start(&self.files, self.segment.base, at..end).map(Box::new);
         if self.pieces.is_some() {
             self.until = at.offset;
         }
