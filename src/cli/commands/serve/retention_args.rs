@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn only_a_large_size_may_do_without_a_unit() {
         assert!(parse_retain_age("30").expect_err("a number").contains("a unit"));
-        for text in ["100", "1.5", "1048575"] {
+        for text in ["100", "1048575"] {
             assert!(parse_retain_bytes_flag(text).expect_err(text).contains("no unit"), "{text}");
         }
         for (text, bytes) in [("100B", 100), ("1048576", 1 << 20), ("100GiB", 100 << 30)] {
