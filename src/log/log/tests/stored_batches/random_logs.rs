@@ -177,6 +177,8 @@ fn a_run_stops_at_a_frame_in_the_place_of_another() {
     store.write_at(&frame, fifth).unwrap();
 
     let mut scan = log.scan(Offset(0)).unwrap();
+    // A scan reads its first frame alone, and fills its buffer for the second.
+    scan.next_record().unwrap().unwrap();
     scan.next_record().unwrap().unwrap();
     scan.take_run(Offset(9), None, |_| true);
     assert_eq!(scan.position(), Offset(5));
