@@ -68,7 +68,7 @@ fn a_directory_shows_what_its_server_does_and_members_outlive_that() {
 fn assert_delivers_nothing(flags: &str, words: &str) {
     let dir = tempfile::tempdir().expect("a directory");
     let delivered = dir.path().join("delivered");
-    assert_fails(&format!("--log t read {flags} -- tee {}", delivered.display()), words);
+    assert_fails(&format!("--log t~0 read {flags} -- tee {}", delivered.display()), words);
     assert!(!delivered.exists(), "records were delivered");
 }
 
@@ -84,7 +84,7 @@ fn a_reader_gets_no_record_at_the_cursor_of_a_group_with_members() {
         assert_delivers_nothing(&format!("--cursor g {place}"), "has 1 member,");
     }
     assert_eq!(consumer.leave(&member), Ok(()));
-    let read = until("it has left", || run(&format!("--log t read --cursor g {server}")).ok());
+    let read = until("it has left", || run(&format!("--log t~0 read --cursor g {server}")).ok());
     assert_eq!(read, "b");
 }
 
@@ -176,9 +176,9 @@ fn changing_an_offset_needs_the_permission_of_its_group() {
         assert_eq!(response.expect("a response").0, 403, "{line} without the permission");
     }
     for command in [
-        "--log t cursors set bob --note x",
+        "--log t~0 cursors set bob --note x",
         "--log t~1 cursors set bob end",
-        "--log t cursors delete bob",
+        "--log t~0 cursors delete bob",
         "groups describe bob",
         "groups reset bob --topic t --to end",
         "groups reset ann --topic secret --to end",
@@ -195,8 +195,8 @@ fn changing_an_offset_needs_the_permission_of_its_group() {
     assert_eq!(appended.expect("a response").0, 201);
     assert_delivers_nothing(&format!("--cursor bob {ann}"), "permission");
     assert_eq!(run(&format!("groups list --output json {ann}")).as_deref(), Ok(""));
-    assert!(run(&format!("--log t cursors list {ann}")).is_ok_and(|list| list.contains("bob")));
-    run(&format!("--log t cursors set plain end {ann}")).expect("no group's cursor");
+    assert!(run(&format!("--log t~0 cursors list {ann}")).is_ok_and(|list| list.contains("bob")));
+    run(&format!("--log t~0 cursors set plain end {ann}")).expect("no group's cursor");
     run(&format!("--log t~1 cursors set bob end {bob}")).expect("the group's owner");
 
     run(&format!("groups reset bob --topic secret --to end --yes {root}")).expect("reset");
@@ -206,7 +206,7 @@ fn changing_an_offset_needs_the_permission_of_its_group() {
     run(&format!("groups delete bob --topic t --yes {bob}")).expect("no other topic is touched");
 
     run(&format!("groups reset ann --topic t --to end --yes {ann}")).expect("reset");
-    run(&format!("--log secret cursors set ann end {root}")).expect("a plain cursor");
+    run(&format!("--log secret~0 cursors set ann end {root}")).expect("a plain cursor");
     assert_eq!(login("ann").delete_group("ann"), Ok(()));
     assert_eq!(login("root").all_committed("ann"), Ok(vec![Commit::new("secret", 0, 0)]));
 }
@@ -229,8 +229,8 @@ fn the_idle_time_of_a_group_begins_when_its_last_member_leaves() {
     let broker = Broker::start_with(&["--group-retention", "1s"]);
     let server = format!("--server {}", broker.0.grpc[0]);
     let mut connection = broker.connect();
-    run(&format!("--log t cursors set plain 0 {server}")).expect("set");
-    run(&format!("--log t cursors set held 0 --hold {server}")).expect("set");
+    run(&format!("--log t~0 cursors set plain 0 {server}")).expect("set");
+    run(&format!("--log t~0 cursors set held 0 --hold {server}")).expect("set");
     assert_eq!(connection.commit(&Member::outside("held"), Commit::new(TOPIC, 0, 0)), Ok(()));
     let member = connection.join_alone(GROUP, TOPIC, &[0]);
     assert_eq!(connection.commit(&member, Commit::new(TOPIC, 0, 0)), Ok(()));

@@ -214,7 +214,7 @@ fn our_own_commands_replace_only_the_texts_that_they_outdate() {
     for (servers, number) in [(&servers, leader), (&broker.0, 0)] {
         let address = &servers.kafka[number];
         let check = |flags: &str, own: &[_]| {
-            block_on(servers.run(number, &format!("topics set {TOPIC} {flags}")))
+            block_on(servers.run(number, &format!("topics set {TOPIC} {flags} --yes")))
                 .expect("a change");
             assert_own(&mut Connection::to(address), TOPIC, own);
         };

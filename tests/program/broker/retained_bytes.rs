@@ -147,7 +147,7 @@ fn a_restored_copy_stays_compressed_and_keeps_what_its_source_kept() {
     broker.0.start_one(0);
     block_on(broker.0.wait_for_status(0, "/readyz", 200));
     assert_eq!(start_after_retention(&broker), 0, "the copy has LOST records");
-    run(&broker, &format!("topics set {TOPIC} --compact=false"));
+    run(&broker, &format!("topics set {TOPIC} --compact=false --yes"));
     // Records that arrive before retention has seen the change would count nothing.
     start_after_retention(&broker);
     produce(&broker, 3, 1);

@@ -280,7 +280,7 @@ fn an_append_to_a_topic_reports_only_the_times_that_the_topic_keeps() {
         assert!(!said.contains("older_timestamps") && !said.contains("expired"), "{said}");
     };
     assert_eq!(alter(broker.address(), TOPIC, &[Set(AHEAD, "10800000")]), 0);
-    check([now() + 2 * HOUR, now() + 30 * MINUTE], "--log t append");
+    check([now() + 2 * HOUR, now() + 30 * MINUTE], "--log t~0 append");
 
     let settings = [Set(TYPE, "LogAppendTime"), Set("retention.ms", "86400000")];
     assert_eq!(alter(broker.address(), TOPIC, &settings), 0);

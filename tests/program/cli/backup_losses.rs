@@ -11,7 +11,7 @@ use rustix::process::Signal;
 
 use crate::cli::http::try_call;
 use crate::cli::logs::assert_fails;
-use crate::cli::support::{Place, RunOutput};
+use crate::cli::support::{Place, RunOutput, alone};
 use crate::kafka::Transactional;
 use crate::serving::Serving;
 
@@ -34,7 +34,7 @@ pub(super) fn to(server: &Serving) -> String {
 /// Appends records of which two fill a segment.
 pub(super) fn append(place: &Place, log: &str, n_records: usize, flags: &str) {
     let lines = format!("{:400}\n", "x").repeat(n_records);
-    let words = format!("append --log {log} --batch-records 1{flags}");
+    let words = format!("append --log {} --batch-records 1{flags}", alone(log));
     place.run_with(&words, lines.as_bytes()).success();
 }
 

@@ -14,7 +14,9 @@ const PRICES: &str = r#"{"key":"fig","text":"1"}
 "#;
 
 fn append_prices(place: &Place, to: &str) {
-    place.run_with(&format!("--log prices append --format json{to}"), PRICES.as_bytes()).success();
+    place
+        .run_with(&format!("--log prices~0 append --format json{to}"), PRICES.as_bytes())
+        .success();
 }
 
 #[test]
@@ -75,10 +77,10 @@ fn latest_prints_the_newest_record_of_each_live_key() {
         append_prices(place, to);
         let read =
             |flags: &str| place.run(&format!("read --format %o:%k=%v {flags}{to}")).success();
-        assert_eq!(read("--log prices --latest"), "2:plum=3\n3:fig=4\n5:lime=\n");
-        assert_eq!(read("--log prices --latest --key fig"), "3:fig=4\n");
-        assert_eq!(read("--log prices --latest --key pear"), "");
-        assert_eq!(read("--log prices --latest --grep [13]"), "2:plum=3\n");
+        assert_eq!(read("--log prices~0 --latest"), "2:plum=3\n3:fig=4\n5:lime=\n");
+        assert_eq!(read("--log prices~0 --latest --key fig"), "3:fig=4\n");
+        assert_eq!(read("--log prices~0 --latest --key pear"), "");
+        assert_eq!(read("--log prices~0 --latest --grep [13]"), "2:plum=3\n");
         place.run_with(&format!("--log prices~1 append --key plum{to}"), b"7\n").success();
         assert_eq!(read("--topic prices --latest"), "3:fig=4\n5:lime=\n0:plum=7\n");
         place.run(&format!("topics set prices --compact --yes{to}")).success();

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::cli::logs::{assert_fails, in_both_modes};
 use crate::cli::partial_reads::assert_incomplete;
-use crate::cli::support::{Place, wait};
+use crate::cli::support::{Place, alone, wait};
 
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#;
 
@@ -37,7 +37,9 @@ pub(crate) fn framed(id: u8, payload: &[u8]) -> String {
 }
 
 pub(crate) fn append(place: &Place, log: &str, lines: &str, to: &str) {
-    place.run_with(&format!("--log {log} append --format json{to}"), lines.as_bytes()).success();
+    place
+        .run_with(&format!("--log {} append --format json{to}", alone(log)), lines.as_bytes())
+        .success();
 }
 
 pub(crate) fn order_line(key: u8, schema_id: u8, payload: &[u8]) -> String {
@@ -76,8 +78,8 @@ pub(crate) fn fill(place: &Place, to: &str) {
 fn every_record_is_shown_as_json_or_as_its_bytes() {
     in_both_modes(|place, to| {
         fill(place, to);
-        for source in ["--log", "--topic"] {
-            let output = place.run(&format!("read {source} orders --decode{to}"));
+        for source in ["--log orders~0", "--topic orders"] {
+            let output = place.run(&format!("read {source} --decode{to}"));
             let notes =
                 Vec::from_iter(output.stderr.lines().filter(|it| it.contains("stays bytes")));
             let [unknown, broken] = notes[..] else { panic!("{notes:?}") };
@@ -103,8 +105,8 @@ fn searches_match_what_is_shown() {
     in_both_modes(|place, to| {
         fill(place, to);
         let read = |flags: &str| place.run(&format!("read {flags}{to}")).success();
-        assert_eq!(read("--log orders --grep 4711 --no-decode"), "");
-        for source in ["--log orders --decode", "--topic orders --decode"] {
+        assert_eq!(read("--log orders~0 --grep 4711 --no-decode"), "");
+        for source in ["--log orders~0 --decode", "--topic orders --decode"] {
             assert_eq!(read(&format!("{source} --grep 4711 -n 1")), "{\"id\":4711}\n");
             for key in ["--key a", "--key \"a\"", "--key-hex 00000000020261"] {
                 assert_eq!(read(&format!("{source} {key}")), "{\"id\":1}\n{\"id\":3}\n");
@@ -115,7 +117,7 @@ fn searches_match_what_is_shown() {
         }
         let next = || {
             place
-                .run(&format!("read --log orders --decode --cursor c --grep 4711|3}} -n 1{to}"))
+                .run(&format!("read --log orders~0 --decode --cursor c --grep 4711|3}} -n 1{to}"))
                 .stdout
         };
         assert_eq!([next(), next(), next()], ["{\"id\":4711}\n", "{\"id\":3}\n", ""]);
@@ -126,7 +128,7 @@ fn searches_match_what_is_shown() {
 fn a_decoded_export_imports_the_stored_bytes() {
     let place = Place::new();
     fill(&place, "");
-    let export = place.run("--log orders read --decode --format json").success();
+    let export = place.run("--log orders~0 read --decode --format json").success();
     let lines = Vec::from_iter(
         export.lines().map(|it| serde_json::from_str::<Value>(it).expect("a valid result")),
     );
@@ -139,14 +141,14 @@ fn a_decoded_export_imports_the_stored_bytes() {
     place.run("logs create copy").success();
     append(&place, "copy", &export, "");
     let stored = |log: &str| place.run(&format!("--log {log} read --format json")).success();
-    assert_eq!(stored("copy"), stored("orders"));
+    assert_eq!(stored("copy"), stored("orders~0"));
 }
 
 #[test]
 fn a_tailing_reader_learns_new_schemas() {
     in_both_modes(|place, to| {
         fill(place, to);
-        let mut reader = place.start(&format!("--log orders read --decode -o 7 -f -n 2{to}"));
+        let mut reader = place.start(&format!("--log orders~0 read --decode -o 7 -f -n 2{to}"));
         let mut lines = BufReader::new(reader.stdout.take().expect("a valid result")).lines();
         assert_eq!(lines.next().expect("a valid result").expect("a valid result"), "{\"id\":3}");
         append(place, "_schemas", &schema_line("other", 3, "\"boolean\""), to);
@@ -363,10 +365,10 @@ fn a_registry_that_hangs_up_is_an_error_and_moves_no_cursor() {
     thread::spawn(move || listener.incoming().for_each(drop));
     let place = Place::new();
     fill(&place, "");
-    for source in ["--topic orders", "--log orders --latest", "--log orders --cursor c"] {
+    for source in ["--topic orders", "--log orders~0 --latest", "--log orders~0 --cursor c"] {
         assert_fails(place.run(&format!("read {source} {flag}")), 1, "can't be reached");
     }
-    assert_eq!(place.run("read --log orders --cursor c --decode -n 1").success(), "{\"id\":1}\n");
+    assert_eq!(place.run("read --log orders~0 --cursor c --decode -n 1").success(), "{\"id\":1}\n");
 }
 
 /// Starts a registry that sends these responses and then always a schema. Also returns the time of each request.

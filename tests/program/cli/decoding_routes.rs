@@ -46,7 +46,7 @@ fn each_route_decodes_and_searches_like_the_command() {
     for (query, flags, n_records) in
         [("", "", 8), ("&grep=4711", " --grep 4711", 1), ("&key=a", " -k a", 2)]
     {
-        let of_log = read(&format!("--log orders{flags}"));
+        let of_log = read(&format!("--log orders~0{flags}"));
         assert_eq!(of_log.as_array().expect("a valid result").len(), n_records);
         let path = format!("logs/orders/records?offset=0:8&decode=true{query}");
         assert_eq!(get(&server, &path)["records"], of_log);
@@ -57,7 +57,7 @@ fn each_route_decodes_and_searches_like_the_command() {
         assert_eq!(get(&server, &path)["records"], of_topic);
         assert_eq!(streamed(&server, &path, "application/x-ndjson"), of_topic);
     }
-    assert_eq!(get(&server, "logs/orders/records/1?decode=true"), read("--log orders")[1]);
+    assert_eq!(get(&server, "logs/orders/records/1?decode=true"), read("--log orders~0")[1]);
     assert_eq!(
         get(&server, "logs/orders/records/1?decode=text")["decoded"]["value"],
         r#"{"id":4711}"#
@@ -72,7 +72,7 @@ fn a_search_counts_each_record_that_it_could_not_decode_once() {
     let place = Place::new();
     fill(&place, "");
     append(&place, "orders~1", &[9, 1, 9, 1, 9].map(|id| order_line(b'z', id, &[2])).concat(), "");
-    let notes = place.run("read --log orders -o 6 --decode --grep none").stderr;
+    let notes = place.run("read --log orders~0 -o 6 --decode --grep none").stderr;
     assert!(notes.contains("1 record couldn't be decoded"), "{notes}");
     let server = place.serve();
     let of_log = "logs/orders/records?offset=0:8&decode=true&grep=none";

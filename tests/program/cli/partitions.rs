@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::cli::logs::{assert_fails, in_both_modes};
-use crate::cli::support::Place;
+use crate::cli::support::{Place, alone};
 use crate::cli::topics::fill;
 
 fn json(text: &str) -> Value {
@@ -15,7 +15,7 @@ fn json(text: &str) -> Value {
 }
 
 fn folder(place: &Place, log: &str) -> PathBuf {
-    let info = json(&place.run(&format!("info --log {log} --output json")).success());
+    let info = json(&place.run(&format!("info --log {} --output json", alone(log))).success());
     info["dir"].as_str().expect("a path").into()
 }
 

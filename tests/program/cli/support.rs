@@ -159,3 +159,8 @@ pub(crate) fn heeding_signals(command: &Command) -> Command {
     heeding.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     heeding
 }
+
+/// The name with which a command means only this log, even if its topic has other partitions.
+pub(crate) fn alone(log: &str) -> String {
+    if log.contains(['~', '@']) { log.to_owned() } else { format!("{log}~0") }
+}

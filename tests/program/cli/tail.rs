@@ -87,7 +87,7 @@ fn compare_on_random_topic(seed: u64, uses_server: bool) {
     for filter in FILTERS {
         let range = ["", " --until 1700001200", " --since 1700000100"][random.usize(..3)];
         let counts = [random.usize(..4), random.usize(4..3000)];
-        for log in ["--topic t", "--log t"] {
+        for log in ["--topic t", "--log t~0"] {
             let words = format!("read {log} --skip-corrupt --format %o:%v{filter}{range}{to}");
             assert_prints_the_end(&place, &words, &counts);
         }
@@ -110,7 +110,7 @@ fn the_tail_is_the_end_of_a_full_scan_on_many_topics_and_on_a_server() {
 fn aborted_records_and_those_behind_an_open_transaction_do_not_count() {
     let scene = Scene::new();
     for to in scene.targets() {
-        for log in ["--log t", "--topic t"] {
+        for log in ["--log t~0", "--topic t"] {
             assert_prints_the_end(&scene.place, &format!("read {log}{to}"), &[1, 2, 3]);
             assert_eq!(scene.place.run(&format!("read {log} --last{to}")).success(), "committed\n");
         }
@@ -139,7 +139,7 @@ fn decoded_records_are_searched_and_those_that_stay_bytes_are_reported() {
     let place = Place::new();
     decoding::fill(&place, "");
     assert_prints_the_end(&place, "read --topic orders --decode --grep id", &[1, 2, 9]);
-    let few = place.run("read --log orders --decode --grep 4711 --tail 5");
+    let few = place.run("read --log orders~0 --decode --grep 4711 --tail 5");
     assert_incomplete(few, "{\"id\":4711}\n", "3 records");
 }
 

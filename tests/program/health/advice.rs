@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use super::scrub::{NEVER, flip, position_of};
 use super::stopped_nodes::{append, assert_files_have, assert_serves, wait_until_repaired};
 use super::support::{dir_of, single_node, start};
-use crate::cli::support::RunOutput;
+use crate::cli::support::{RunOutput, alone};
 use crate::servers::{Servers, proglog, program};
 use crate::waiting::until;
 
@@ -80,8 +80,9 @@ impl Standalone {
         for offset in 0..N_RECORDS {
             scene
                 .run(&format!(
-                    "echo '{}' | proglog append --log {log} --server ADDR",
-                    value(offset)
+                    "echo '{}' | proglog append --log {} --server ADDR",
+                    value(offset),
+                    alone(log)
                 ))
                 .success();
             if offset + 1 == n_saved {
@@ -151,7 +152,7 @@ impl Standalone {
 
     fn assert_sound(&self, dir: &str) {
         self.run(&format!("proglog -d {dir} verify")).success();
-        let read = self.run(&format!("proglog -d {dir} read --log {}", self.log)).success();
+        let read = self.run(&format!("proglog -d {dir} read --log {}", alone(self.log))).success();
         assert_eq!(Vec::from_iter(read.lines()), Vec::from_iter((0..N_RECORDS).map(value)));
     }
 }

@@ -83,7 +83,7 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     assert!(!said.contains("next compaction"), "{said}");
 
     // A restart makes the node try again at once.
-    assert!(said.contains("topics set users --compact"), "{said}");
+    assert!(said.contains("topics set users --compact --yes"), "{said}");
     servers
         .run(0, "topics set users --compact --compact-min-lag 1h --yes")
         .await

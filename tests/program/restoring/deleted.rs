@@ -2,6 +2,7 @@
 
 use super::replacing::{append, create_again, values};
 use super::support::{Scene, assert_rejected, document};
+use crate::cli::support::alone;
 
 const GAP: u64 = 10_000_000;
 
@@ -13,7 +14,7 @@ fn undo(scene: &Scene, words: &str) -> String {
 }
 
 fn end_of(scene: &Scene, log: &str) -> u64 {
-    let info = document(scene.run(&format!("--log {log} info --output json")));
+    let info = document(scene.run(&format!("--log {} info --output json", alone(log))));
     info["next_offset"].as_u64().expect("an offset")
 }
 

@@ -12,7 +12,7 @@ fn a_dry_run_reads_every_record_and_changes_nothing() {
     scene.source.run("topics create t --partitions 2").success();
     fill(&scene.source, "t~1", 0..101);
     scene.run("topics create t").success();
-    scene.run_at(0, "append --log t", "live").success();
+    scene.run_at(0, "append --log t~0", "live").success();
     let before = scene.run("topics list --output json").success();
 
     let checked = document(scene.restore("t --dry-run"));
@@ -58,11 +58,11 @@ fn a_dry_run_finds_the_live_records_that_no_copy_has() {
     scene.source.run("topics create t").success();
     fill(&scene.source, "t", 0..3);
     scene.run("topics create t").success();
-    scene.run_at(0, "append --log t", "saved").success();
+    scene.run_at(0, "append --log t~0", "saved").success();
     scene.run("backup newer --log t").success();
     scene.restore("t --append-from newer --dry-run").success();
 
-    scene.run_at(0, "append --log t", "overlooked").success();
+    scene.run_at(0, "append --log t~0", "overlooked").success();
     for flags in ["--append-from newer", "--include-deleted"] {
         assert_rejected(&scene.restore(&format!("t {flags} --dry-run")), "uncopied_records");
     }

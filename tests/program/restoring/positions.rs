@@ -9,6 +9,7 @@ use super::mending::{append_long, lose_first_segment};
 use super::replacing::{append, create_again, values};
 use super::support::{Scene, document};
 use crate::broker::support::{block_on, until, uses_feature};
+use crate::cli::support::alone;
 use crate::kafka::{code, position_after};
 use crate::nodes::noise;
 use crate::servers::NAMES;
@@ -184,7 +185,7 @@ fn append_to_both(scene: &Scene, n_records: usize) {
         scene
             .run_at(
                 scene.entry,
-                &format!("append --log {log} -K :"),
+                &format!("append --log {} -K :", alone(log)),
                 &"key:value\n".repeat(n_records),
             )
             .success();

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 
 use super::support::{Scene, assert_rejected, flip_bit};
 use crate::broker::support::{block_on, until};
-use crate::cli::support::{RunOutput, signal};
+use crate::cli::support::{RunOutput, alone, signal};
 use crate::kafka::{Batch, Commit, Member, Record, code};
 
 /// Deletes the topic `t` after a backup into the source, and restores only its first partition.
@@ -20,7 +20,7 @@ fn interrupt_after(scene: &Scene, back_up: impl Fn() -> RunOutput) {
     scene.run("topics create t --partitions 2").success();
     scene.run("topics create other").success();
     for log in ["t", "t~1"] {
-        scene.run_at(0, &format!("append --log {log}"), &"record\n".repeat(101)).success();
+        scene.run_at(0, &format!("append --log {}", alone(log)), &"record\n".repeat(101)).success();
     }
     back_up().success();
     scene.run("topics delete t --yes").success();

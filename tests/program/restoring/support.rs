@@ -10,7 +10,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::broker::support::{block_on, until};
-use crate::cli::support::{Place, RunOutput};
+use crate::cli::support::{Place, RunOutput, alone};
 use crate::kafka::Connection;
 use crate::servers::Servers;
 
@@ -82,7 +82,7 @@ impl Scene {
     /// Asserts that every server has the records that the source has in a log.
     #[track_caller]
     pub(super) fn assert_exact(&self, log: &str) {
-        let words = format!("read --log {log} --format json");
+        let words = format!("read --log {} --format json", alone(log));
         let expected = records(self.source.run(&words));
         for node in self.nodes.clone() {
             assert!(
@@ -124,7 +124,7 @@ pub(crate) fn fill(source: &Place, log: &str, numbers: Range<u64>) {
     let lines =
         String::from_iter(numbers.map(|number| format!("k{}:value {number:04}\n", number % 7)));
     source
-        .run_with(&format!("append --log {log} -K : --header from=test"), lines.as_bytes())
+        .run_with(&format!("append --log {} -K : --header from=test", alone(log)), lines.as_bytes())
         .success();
 }
 

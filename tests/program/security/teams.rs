@@ -35,10 +35,10 @@ fn offsets(connection: &mut Connection) -> [i64; 3] {
 fn a_group_starts_only_from_the_cursors_of_those_who_may_use_it() {
     let mut server = Guarded::start(POLICY);
     run(&server, "root", "topics create t --partitions 3").expect("created");
-    run(&server, "bob", "--log t cursors set g end").expect("a cursor of bob's own");
+    run(&server, "bob", "--log t~0 cursors set g end").expect("a cursor of bob's own");
     assert_eq!(http(&server, 0, "bob", "PUT /v1/logs/t~1/cursors/g").0, 200);
     run(&server, "ann", "--log t~2 cursors set g end").expect("the group's owner");
-    run(&server, "root", "--log t cursors set g --hold").expect("the offset stays bob's");
+    run(&server, "root", "--log t~0 cursors set g --hold").expect("the offset stays bob's");
     server.servers.end(0, Signal::KILL);
     server.servers.start_one(0);
     block_on(server.servers.wait_for_status(0, "/readyz", 200));
@@ -56,7 +56,7 @@ fn a_group_starts_only_from_the_cursors_of_those_who_may_use_it() {
 
     assert_eq!(ann.commit(&Member::outside("g"), Commit::new("t", 1, 0)), Ok(()));
     run(&server, "ann", "groups reset g --topic t --to +1 --yes").expect("shifted");
-    run(&server, "root", "--log t cursors set g --no-hold").expect("the offset stays bob's");
+    run(&server, "root", "--log t~0 cursors set g --no-hold").expect("the offset stays bob's");
     assert_eq!(offsets(&mut ann), [-1, 0, 0]);
 }
 
@@ -83,7 +83,7 @@ fn a_node_soon_writes_a_checkpoint_that_shows_a_newer_feature() {
     let dir_flag = format!("--dir={}", dir.display());
     let checkpoint = || std::fs::read(dir.join("raft/checkpoint")).expect("a checkpoint");
     until("a topic", || run(&server, "root", "topics create t").ok());
-    until("the topic's checkpoint", || block_on(proglog(&[&dir_flag, "--log=t", "info"])).ok());
+    until("the topic's checkpoint", || block_on(proglog(&[&dir_flag, "--log=t~0", "info"])).ok());
 
     let before = checkpoint();
     until("a batch is stored", || {
