@@ -221,9 +221,15 @@ impl RecordFilter {
 
     /// `None` without a condition.
     pub(crate) fn if_any(self) -> Option<RecordFilter> {
-        let looks_at_content =
-            self.looks_at_key() || !self.headers.is_empty() || self.has_pattern();
-        (looks_at_content || self.needs_schema_id || self.span.is_limited()).then_some(self)
+        (self.looks_at_content() || self.span.is_limited()).then_some(self)
+    }
+
+    /// Whether there is a condition on anything but the time.
+    fn looks_at_content(&self) -> bool {
+        self.looks_at_key()
+            || !self.headers.is_empty()
+            || self.has_pattern()
+            || self.needs_schema_id
     }
 
     /// Limits the conditions on headers, since each costs a pass over the headers of every record.
@@ -240,6 +246,11 @@ impl Selector for RecordFilter {
 
     fn until_us(&self) -> Option<u64> {
         self.span.until_us
+    }
+
+    fn only_times(&self) -> Option<Range<u64>> {
+        let TimeSpan { since_us, until_us } = self.span;
+        (!self.looks_at_content()).then(|| since_us.unwrap_or(0)..until_us.unwrap_or(u64::MAX))
     }
 
     fn literal_part(&self) -> Option<Part> {

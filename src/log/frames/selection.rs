@@ -29,6 +29,12 @@ pub(crate) trait Selector: Send + Sync {
     fn until_us(&self) -> Option<u64> {
         None
     }
+
+    /// If the selector looks only at a record's own time: the times that it selects. A scan can then take most records
+    /// without asking.
+    fn only_times(&self) -> Option<Range<u64>> {
+        None
+    }
 }
 
 /// Gets the selected records of a scan, in order.
@@ -65,6 +71,8 @@ impl<F: FnMut(&RecordRef<'_>) -> bool> Visitor for F {
 pub(in crate::log) struct Sieve<'a> {
     /// `None` selects every record.
     selector: Option<&'a dyn Selector>,
+    /// See [`Selector::only_times`].
+    only_times: Range<u64>,
     /// No literal lies between the next record's start and this position.
     clear_to: usize,
     /// Whether one begins at that position.
@@ -77,7 +85,8 @@ impl<'a> Sieve<'a> {
     pub(in crate::log) fn new(selector: Option<&'a dyn Selector>) -> Sieve<'a> {
         let has_literals = selector.is_some_and(|it| it.literal_part().is_some());
         let n_adjacent_hits = if has_literals { 0 } else { MAX_ADJACENT_HITS };
-        Sieve { selector, clear_to: 0, is_hit: false, n_adjacent_hits }
+        let only_times = selector.and_then(Selector::only_times).unwrap_or_default();
+        Sieve { selector, only_times, clear_to: 0, is_hit: false, n_adjacent_hits }
     }
 
     /// Whether `record` is selected. Its stored form is at `place` in `bytes`, after that of the previous record.
@@ -89,6 +98,11 @@ impl<'a> Sieve<'a> {
         place: Range<usize>,
     ) -> bool {
         let Some(selector) = self.selector else { return true };
+        // Without headers, a record's own time is the stored one.
+        let is_in_span = record.timestamp_us.is_some_and(|time| self.only_times.contains(&time));
+        if is_in_span && record.headers.is_empty() {
+            return true;
+        }
         // The selector gets a copy, so that the fields of all other records can stay in registers.
         self.may_match(bytes, place) && selector.matches(&{ *record })
     }

@@ -169,6 +169,23 @@ fn a_search_skips_the_records_between_its_span_and_a_late_record() {
 }
 
 #[test]
+fn a_search_of_a_compressed_log_takes_no_block_that_has_a_record_outside_of_its_span() {
+    // A block has about 250 of these records.
+    let place = Place::new();
+    let own_time = |number: u64| if number == 600 { 5 } else { number };
+    let text = |number: u64| format!("{number} {}", "x".repeat(4096));
+    let record = |number| json!({"text": text(number), "timestamp": START + own_time(number)});
+    import(&place, "", (0..1300).map(record)).success();
+    place.run("pack --compress").success();
+
+    let span = format!("--since {} --until {}", START + 100, START + 1200);
+    let found = place.run(&format!("read {span}")).success();
+    let numbers = found.lines().map(|line| line.trim_end_matches([' ', 'x']).parse::<u64>());
+    let expected = (100..1200).filter(|number| *number != 600);
+    assert_eq!(Vec::from_iter(numbers), Vec::from_iter(expected.map(Ok)));
+}
+
+#[test]
 fn the_index_of_other_records_is_ignored() {
     let ordered = large_log(None, "x");
     let place = large_log(Some(300), "y");

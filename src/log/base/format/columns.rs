@@ -19,6 +19,7 @@ use super::frame::{self, MAX_OVERHEAD_BYTES, MIN_FRAME_BYTES, Stamp};
 use super::pack::{BlockHeader, split_frame};
 use super::protobuf::{Fields, put_varint};
 use super::record::{RecordRef, TYPE_LOST};
+use super::reserved_headers::CREATED_MS;
 use crate::log::base::types::{CorruptReason, Offset};
 
 const MALFORMED: CorruptReason = CorruptReason::Malformed("a block whose columns don't fit");
@@ -149,6 +150,16 @@ impl<'a> Columns<'a> {
     /// The other fields of all records. Each key and each header is in there unchanged.
     pub(in crate::log) fn fields(&self) -> Result<Vec<u8>, CorruptReason> {
         self.fields.decompress()
+    }
+
+    /// The oldest own time, in microseconds. `None` if a record may be late, so that only its frame can tell.
+    pub(in crate::log) fn oldest_own_time(&self) -> Option<u64> {
+        let fields = self.fields().ok()?;
+        if memchr::memmem::find(&fields, CREATED_MS.as_bytes()).is_some() {
+            return None;
+        }
+        let [_, _, _, _, mut times, _, _] = Rows::new(&[], &fields).ok()?.columns;
+        times.varint().ok()
     }
 
     /// The frames of all records, back to back.

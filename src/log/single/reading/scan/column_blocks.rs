@@ -21,6 +21,9 @@ impl Scan {
         if self.current.as_ref().is_some_and(|current| self.at < current.until) {
             return Some(0);
         }
+        // A span of time needs no selector for a block that lies wholly within it.
+        let only_times = selector.and_then(Selector::only_times);
+        let selector = if only_times.is_some() { None } else { selector };
         let part = selector.and_then(Selector::literal_part);
         let max_records = match selector {
             Some(_) if part.is_some() => u64::MAX,
@@ -42,6 +45,11 @@ impl Scan {
             && header.n_records <= max_records
             && (selector.is_some() || header.is_dense());
         let Some(columns) = block.ordinary_columns().filter(|_| is_wanted) else { return Some(0) };
+        if let Some(times) = only_times
+            && (header.timestamp_us >= times.end || columns.oldest_own_time() < Some(times.start))
+        {
+            return Some(0);
+        }
 
         if let Some(selector) = selector
             && part == Some(Part::KeyOrHeader)

@@ -49,6 +49,8 @@ impl Scan {
         let mut n_visited = 0;
         let until_us = selector.and_then(|it| it.until_us());
         let mut check_at = self.at;
+        // Other threads gain nothing if nearly all records match.
+        let to_share = selector.filter(|it| it.only_times().is_none());
         while self.at < to {
             if let Some(until_us) = until_us
                 && self.at >= check_at
@@ -87,7 +89,7 @@ impl Scan {
             }
 
             let mut n_bytes = frame_bytes;
-            if let Some(selector) = selector.filter(|_| n_visited >= BYTES_BEFORE_SHARING) {
+            if let Some(selector) = to_share.filter(|_| n_visited >= BYTES_BEFORE_SHARING) {
                 let shared = shared.get_or_insert_with(|| Arc::new(selector.clone()));
                 let Some(n_passed) = self.take_matches(to, shared, visitor) else {
                     return Ok(VisitEnd::Stopped);
