@@ -147,8 +147,9 @@ fn a_search_of_an_ordered_log_ends_with_its_span_once_a_writer_has_made_the_inde
     assert_eq!(offsets(search(&place, "", 4, 7)), [4, 5, 6]);
     fs::remove_file(&index).expect("removed");
     let server = place.serve();
-    let attempt = || reads_only_its_span("").then_some(()).ok_or_else(String::new);
+    let attempt = || index.exists().then_some(()).ok_or_else(String::new);
     retry("the server has made the index", Duration::from_millis(100), SHORT_PATIENCE, attempt);
+    assert!(reads_only_its_span(""));
     assert!(reads_only_its_span(&format!(" --server {}", server.grpc)));
 }
 
