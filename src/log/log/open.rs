@@ -268,17 +268,16 @@ impl Log {
         };
         let mut writer =
             Writer::new(dir.clone(), config.clone(), Arc::clone(&view), active, resume, role)?;
-        let damage = if passes_damage { None } else { damaged(&dir, &recovery) };
-        if has_time_index && damage.is_none() {
-            writer.load_time_index();
-        }
-        if let Some(damaged) = damage {
+        if !passes_damage && let Some(damaged) = damaged(&dir, &recovery) {
             set_ends_of_damaged(&view, lost_end);
             writer.latch(damaged);
             lock.share(&dir)?;
         } else if ends_in_part_of_batch {
             // The rest of the batch was truncated. The next append must not look like its continuation.
             writer.roll()?;
+        }
+        if has_time_index {
+            writer.load_time_index();
         }
 
         if let Some(outcomes) = outcomes {

@@ -24,7 +24,8 @@ const LOSSES: [(&str, Option<u64>); 5] = [
     ("accepted", Some(2)),
 ];
 
-/// A range as offsets, the same range as minutes after noon, and the exit code of reading it in each topic.
+/// A range as offsets, the same range as minutes after noon, and the exit code of reading that part of each
+/// topic.
 const READS: [(&str, (u32, u32), [i32; 5]); 8] = [
     (":8", (0, 75), [0, 3, 3, 3, 0]),
     (":3", (0, 25), [0, 3, 3, 0, 0]),
@@ -36,6 +37,16 @@ const READS: [(&str, (u32, u32), [i32; 5]); 8] = [
     ("5:5", (41, 50), [0, 0, 0, 0, 0]),
     ("3:3", (25, 25), [0, 0, 0, 0, 0]),
 ];
+
+/// The exit codes of a search in each topic. These logs are too small for a time index, so any record from the start of
+/// the span on may be a late one within it.
+const fn exits_of_search(first: u32, end: u32) -> [i32; 5] {
+    match first {
+        _ if first == end => [0; 5],
+        ..40 => [0, 3, 3, 3, 0],
+        _ => [0, 0, 0, 3, 0],
+    }
+}
 
 fn time(minutes: u32) -> String {
     format!("2026-01-31T{}:{:02}:00Z", 12 + minutes / 60, minutes % 60)
@@ -90,24 +101,29 @@ fn a_read_fails_if_it_may_lack_a_record_whose_loss_nobody_has_accepted() {
     let server = place.serve_with(NEVER);
 
     for (row, (offsets, (first, end), exits)) in READS.into_iter().enumerate() {
-        for ((topic, _), exit) in LOSSES.into_iter().zip(exits) {
+        for (index, (topic, _)) in LOSSES.into_iter().enumerate() {
+            let exit = exits[index];
+            let search_exit = exits_of_search(first, end)[index];
             let span = format!("@{}:{}", time(first), time(end));
             let by_time = format!("--log {topic} --offset {span}");
             let to = format!("--server {}", server.grpc);
-            let mut reads = vec![format!("{by_time} {to}"), by_time.clone()];
+            let mut reads = vec![
+                (format!("{by_time} {to}"), search_exit),
+                (by_time.clone(), search_exit),
+                (format!("{by_time} --cursor c{row} {to}"), exit),
+            ];
             // The damaged record 3 may be older than minute 25, but it isn't among these offsets.
             if (topic, offsets) != ("flipped", ":3") {
-                reads.push(format!("--log {topic} --offset {offsets}"));
+                reads.push((format!("--log {topic} --offset {offsets}"), exit));
             }
             // The other ways to read get the spans that end in a lost segment.
             if [":3", "5:7"].contains(&offsets) {
-                reads.push(format!("{by_time} --skip-corrupt"));
-                reads.push(format!("--topic {topic} --offset {span}"));
-                reads.push(format!("{by_time} --cursor c{row} {to}"));
-                reads.push(format!("--topic {topic} --offset {span} --group g{row} {to}"));
+                reads.push((format!("{by_time} --skip-corrupt"), search_exit));
+                reads.push((format!("--topic {topic} --offset {span}"), search_exit));
+                reads.push((format!("--topic {topic} --offset {span} --group g{row} {to}"), exit));
             }
 
-            for read in reads {
+            for (read, exit) in reads {
                 let said = place.run(&format!("read {read}"));
                 assert_eq!(said.exit, Some(exit), "{read}: {}", said.stderr);
                 let is_outside = |number: u32| !(first..end).contains(&(number * 10));
@@ -116,7 +132,7 @@ fn a_read_fails_if_it_may_lack_a_record_whose_loss_nobody_has_accepted() {
             }
             for kind in ["logs", "topics"] {
                 let line = format!("GET /v1/{kind}/{topic}/records?offset={span}");
-                assert_eq!(succeeds(&server, &line, ""), exit == 0, "{line}");
+                assert_eq!(succeeds(&server, &line, ""), search_exit == 0, "{line}");
             }
         }
     }

@@ -39,6 +39,9 @@ pub(super) async fn narrow(
     mut range: ReadRange,
     span: TimeSpan,
 ) -> Result<ReadRange, ServiceError> {
+    if span.until_us.is_some() && span.until_us <= span.since_us {
+        return Ok(ReadRange { to: Some(range.from), ..range });
+    }
     if let Some(since_us) = span.since_us {
         let first = log.offset_at_time(since_us).await?;
         range.from = range.from.max(range.to.map_or(first, |to| to.min(first)));

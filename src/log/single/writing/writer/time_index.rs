@@ -57,7 +57,7 @@ impl Writer {
     }
 
     fn write_time_index(&self, index: &TimeIndex) {
-        // After a lost store, the directory may hold another log.
+        // The directory of a damaged log stays as it is, and that of a lost store may hold another log by now.
         if self.failure.is_none()
             && let Err(error) = index.encode().and_then(|it| self.dir.replace_time_index(&it))
         {
