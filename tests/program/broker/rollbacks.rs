@@ -74,6 +74,10 @@ fn the_log_of_a_new_directory_names_no_other_version() {
     send_large_batch(&broker.0, 0);
     send_small_batch(&broker.0, 0);
     replace_topic(&broker.0, "replaced");
+    block_on(broker.0.run(0, "topics create packed --compress")).expect("created");
+    until("columns are in use", || {
+        uses_feature(&broker.0.log_dir(0), "ColumnBlocks").then_some(())
+    });
     restart_without_flag(&mut broker.0, 0);
     assert_eq!(broker.connect().delete_records(TOPIC, 1), Ok(1));
     let limit = format!("topics set {TOPIC} --compress --retain-bytes 1MiB --yes");

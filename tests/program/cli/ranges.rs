@@ -109,14 +109,15 @@ fn dump_index_reads_little_for_a_few_entries() {
     let line = |_| String::from_iter((0..500).map(|_| random.alphanumeric())) + "\n";
     let lines = String::from_iter((0..6000).map(line));
     place.run_with("append --segment-bytes 1MiB", lines.as_bytes()).success();
-    for _ in 0..2 {
+    // Once the log is compressed, it has three blocks of about 730 kB.
+    for max_bytes in [400_000, 900_000] {
         // A shell counts the bytes that its finished children have read as its own.
         let script = r#""$0" -d "$1" dump-index --offset 3000:3010 >&2 && sed -n 's/^rchar: //p' /proc/$$/io"#;
         let mut shell = Command::new("sh");
         let output =
             shell.args(["-c", script, env!("CARGO_BIN_EXE_proglog")]).arg(place.log()).output();
         let said = String::from_utf8(output.expect("sh runs").stdout).expect("text");
-        assert!(said.trim().parse::<u64>().expect("a number") < 400_000, "{said}");
+        assert!(said.trim().parse::<u64>().expect("a number") < max_bytes, "{said}");
         place.run("pack --compress").success();
     }
 }

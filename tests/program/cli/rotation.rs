@@ -146,7 +146,8 @@ fn a_limit_keeps_the_newest_lines_and_more_of_them_if_they_are_compressed() {
             .run_with(&format!("append {SMALL} --retain-bytes 128KiB{flag}"), lines.as_bytes())
             .success();
         assert!((112 * KIB..=160 * KIB).contains(&n_bytes(&place.log())), "{flag}");
-        assert!(!place.log().join("logs").exists(), "the default log has got a catalog");
+        // Only the mark for columns needs a catalog.
+        assert_eq!(place.log().join("logs").exists(), !flag.is_empty());
         place.run("verify").success();
         place.run("read").success()
     });
