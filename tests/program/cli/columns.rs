@@ -31,14 +31,17 @@ fn json(place: &Place, words: &str) -> Value {
 /// The kinds of the compressed blocks in the default log of a directory.
 fn kinds(place: &Place, dir: &str) -> BTreeSet<&'static str> {
     let dump = place.run_bare(&format!("--dir {dir} dump-index")).stdout;
-    ["columns", "zstd"].into_iter().filter(|kind| dump.contains(kind)).collect()
+    ["zstd-columns", "zstd"]
+        .into_iter()
+        .filter(|kind| dump.split_whitespace().any(|word| word == *kind))
+        .collect()
 }
 
 #[track_caller]
 fn assert_format(place: &Place, dir: &str, kind: &'static str) {
     assert_eq!(kinds(place, dir), BTreeSet::from([kind]), "{dir}");
     let rollback = &json(place, &format!("--dir {dir} info"))["rollback"];
-    assert_eq!(rollback["possible"], kind != "columns", "{dir}: {rollback}");
+    assert_eq!(rollback["possible"], kind != "zstd-columns", "{dir}: {rollback}");
 }
 
 #[test]
@@ -65,7 +68,7 @@ fn reads_and_searches_print_the_same_before_and_after_compression() {
     assert_eq!(plain[3].1.lines().count(), 4);
 
     place.run("pack --compress").success();
-    assert_format(&place, "log", "columns");
+    assert_format(&place, "log", "zstd-columns");
     for ((words, plain), packed) in reads.iter().zip(&plain).zip(&print()) {
         assert!(plain == packed, "{words}");
     }
@@ -101,7 +104,7 @@ fn a_copy_of_a_directory_has_the_blocks_of_its_source() {
         fs::metadata(store).expect("a store").len()
     };
     for dir in ["copy", "restored"] {
-        assert_format(&place, dir, "columns");
+        assert_format(&place, dir, "zstd-columns");
         assert_eq!(size(dir), size("log"));
         assert!(place.run_bare(&format!("--dir {dir} read")).success() == lines());
     }
@@ -109,7 +112,7 @@ fn a_copy_of_a_directory_has_the_blocks_of_its_source() {
 
 #[test]
 fn a_server_and_its_backups_have_columns_only_without_the_flag() {
-    for (flag, kind) in [("--compatible-with 0.1.9", "zstd"), ("", "columns")] {
+    for (flag, kind) in [("--compatible-with 0.1.9", "zstd"), ("", "zstd-columns")] {
         let place = Place::new();
         let server = place.serve_with(&format!("--compress --segment-bytes 1MiB {flag}"));
         let on_server = format!("--server {}", server.grpc);
@@ -132,7 +135,7 @@ fn the_golden_pack_is_read() {
     let place = Place::new();
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/packs-columns");
     copy_tree(&golden, &place.log());
-    assert_format(&place, "log", "columns");
+    assert_format(&place, "log", "zstd-columns");
     place.run("verify").success();
     let expected = fs::read_to_string(golden.with_extension("json")).expect("the records");
     assert_eq!(place.run("read --format json").success(), expected);
