@@ -170,7 +170,7 @@ fn put_long_varint(out: &mut [u8], mut number: u64) -> usize {
 }
 
 /// Appends a varint to a buffer. A short one takes no call.
-#[inline]
+#[inline(always)]
 pub(in crate::log) fn put_varint(buffer: &mut Vec<u8>, number: u64) {
     match number {
         0..0x80 => buffer.push(number as u8),

@@ -203,6 +203,11 @@ impl ScanPosition {
         })
     }
 
+    /// Starts no threads until the scan has come far enough from here.
+    pub(super) fn postpone_pieces(&mut self) {
+        self.pieces_from = self.pieces_from.max(self.cursor.position() + LONG_SCAN_BYTES);
+    }
+
     /// Starts threads for the rest of the segment, if the scan has come far enough.
     #[inline]
     pub(super) fn start_pieces_if_due(&mut self) {

@@ -19,6 +19,10 @@ use crate::log::single::reading::isolation::ReadAction;
 /// with an empty cache.
 const BYTES_BEFORE_SHARING: u64 = 1 << 20;
 
+/// While runs offer so many records, the scan's own thread has most of the work anyway. Other threads would then add a
+/// quarter or more to the CPU time, so none are started.
+const MANY_RECORDS: u64 = 64;
+
 /// Why [`Scan::visit`] has returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum VisitEnd {
@@ -97,19 +101,13 @@ impl Scan {
                 n_bytes += n_passed;
             }
 
-            let mut is_stopped = false;
-            n_bytes += self.take_run(
-                to,
-                borrowed,
-                #[inline(always)]
-                |record| {
-                    is_stopped = !visitor.take(record);
-                    !is_stopped
-                },
-            );
-            if is_stopped || (self.at > offset.next() && !visitor.goes_on(self.at)) {
+            let Some(run_bytes) = self.offer_run(to, borrowed, visitor) else {
+                return Ok(VisitEnd::Stopped);
+            };
+            if self.at > offset.next() && !visitor.goes_on(self.at) {
                 return Ok(VisitEnd::Stopped);
             }
+            n_bytes += run_bytes;
             n_visited += n_bytes;
             if selector.is_some() && matches!(self.isolation.count_passed(n_bytes), Step::Pause) {
                 return Ok(VisitEnd::Paused);
@@ -130,6 +128,33 @@ impl Scan {
             self.current = None;
         }
         excluded.start.max(self.at.next())
+    }
+
+    /// [`Scan::take_run`] for a visitor. Returns `None` if that has stopped the scan.
+    fn offer_run(
+        &mut self,
+        to: Offset,
+        selector: Option<&dyn Selector>,
+        visitor: &mut impl Visitor,
+    ) -> Option<u64> {
+        let mut is_stopped = false;
+        let mut n_offered: u64 = 0;
+        let n_bytes = self.take_run(
+            to,
+            selector,
+            #[inline(always)]
+            |record| {
+                n_offered += 1;
+                is_stopped = !visitor.take(record);
+                !is_stopped
+            },
+        );
+        if n_offered >= MANY_RECORDS
+            && let Some(current) = &mut self.current
+        {
+            current.postpone_pieces();
+        }
+        (!is_stopped).then_some(n_bytes)
     }
 
     /// Moves to another record of the part of the log that the cursor has in memory.
