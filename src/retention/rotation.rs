@@ -1,7 +1,7 @@
 //! Rotation: keeps one log within its limits without a server, for `append --rotate`.
 //!
 //! A *round* does what a server's packer and its retention do, one after the other, and by the same rules. Unlike a
-//! server it never writes the catalog, so that a default log stays a plain directory of segments.
+//! server it stores nothing about its limits, so a default log needs a catalog only to mark its packs.
 
 use std::mem;
 use std::ops::ControlFlow;
