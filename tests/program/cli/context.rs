@@ -143,6 +143,16 @@ fn several_logs_are_merged_by_time() {
 }
 
 #[test]
+fn a_key_of_one_log_does_not_hide_that_of_another() {
+    let place = Place::new();
+    for log in ["web", "db"] {
+        place.run(&format!("logs create {log}")).success();
+        place.run_with(&format!("append --log {log} --key k"), b"old\nnew\n").success();
+    }
+    assert_eq!(words(&place, "read --log web --log db --latest --format %n:%v"), "web:new db:new");
+}
+
+#[test]
 fn several_logs_are_followed() {
     in_both_modes(|place, to| {
         place.run(&format!("logs create db{to}")).success();

@@ -19,18 +19,27 @@ use crate::records::filter::RecordFilter;
 /// Appends a record to a buffer, as it is to be printed.
 type Render<'a> = &'a dyn Fn(&RecordRef<'_>, &mut Vec<u8>) -> Result<Verdict, Failure>;
 
-/// The newest record of each key in the logs scanned so far. Records without a key count as one more key.
+/// The newest record of each key in the logs scanned so far.
 pub(super) struct Latest<'a> {
     source: &'a Source<'a>,
     filter: RecordFilter,
     /// The partition of each log that was scanned.
     partitions: Vec<u32>,
-    by_key: HashMap<Vec<u8>, Newest>,
-    keyless: Newest,
+    topics: Vec<Keys>,
+    /// The index in `topics` of the log that is being scanned.
+    topic_index: usize,
     /// The number of keys that have records in several partitions.
     n_split: u64,
     /// The first of those keys, and two of its partitions.
     first_split: Option<(Vec<u8>, u32, u32)>,
+}
+
+/// The keys of one topic, which has nothing to do with those of another. Records without a key count as one more key.
+#[derive(Default)]
+struct Keys {
+    topic: String,
+    by_key: HashMap<Vec<u8>, Newest>,
+    keyless: Newest,
 }
 
 #[derive(Default)]
@@ -50,8 +59,8 @@ impl<'a> Latest<'a> {
             source,
             filter: source.args.filter.stored().cloned().unwrap_or_default(),
             partitions: Vec::new(),
-            by_key: HashMap::new(),
-            keyless: Newest::default(),
+            topics: Vec::new(),
+            topic_index: 0,
             n_split: 0,
             first_split: None,
         }
@@ -62,6 +71,13 @@ impl<'a> Latest<'a> {
     /// Fails if the scan may have read a value whose delete marker was purged ahead of it.
     pub(super) fn scan(&mut self, log: &LogEntry, render: Render<'_>) -> Result<Offset, Failure> {
         self.partitions.push(log.name.partition_number());
+        let topic = log.name.topic();
+        let known = self.topics.iter().position(|keys| keys.topic == topic);
+        self.topic_index = known.unwrap_or(self.topics.len());
+        if known.is_none() {
+            self.topics.push(Keys { topic: topic.to_owned(), ..Keys::default() });
+        }
+
         if !log.settings.compact {
             return self.scan_to_end(log, render);
         }
@@ -142,12 +158,13 @@ impl<'a> Latest<'a> {
         if self.filter.key.as_deref().is_some_and(|key| record.key != Some(key)) {
             return Ok(());
         }
+        let keys = &mut self.topics[self.topic_index];
         let newest = match record.key {
-            Some(key) => match self.by_key.get_mut(key) {
+            Some(key) => match keys.by_key.get_mut(key) {
                 Some(newest) => newest,
-                None => self.by_key.entry(key.to_vec()).or_default(),
+                None => keys.by_key.entry(key.to_vec()).or_default(),
             },
-            None => &mut self.keyless,
+            None => &mut keys.keyless,
         };
         let index = self.partitions.len() - 1;
         let partition = self.partitions[index];
@@ -192,7 +209,8 @@ impl<'a> Latest<'a> {
     /// Prints the records, the oldest first, up to `--count`. Returns their number.
     pub(super) fn print(self, out: &mut impl Write) -> std::io::Result<u64> {
         self.note_split_keys();
-        let all = self.by_key.into_values().chain([self.keyless]);
+        let all =
+            self.topics.into_iter().flat_map(|it| it.by_key.into_values().chain([it.keyless]));
         let mut found =
             Vec::from_iter(all.filter(|it| it.verdict.is_match || it.verdict.is_undecoded));
         found.sort_unstable_by_key(|newest| newest.place);

@@ -12,7 +12,7 @@
 //! - A *frame* is one record as it is encoded on disk, with its length and its checksum.
 //! - A *store* is a segment's data file, like Kafka's `.log` file. The store of a *plain* segment is a series of
 //!   frames. The store of a pack consists of a head, blocks and a table, and ends with a copy of the head.
-//! - A *block* holds about 32 KiB of frames, which may be compressed. If the topic has a Kafka codec, it holds 1 MiB.
+//! - A *block* holds about 32 KiB of frames, or up to about 1 MiB if it is compressed.
 //! - The *table* lists the first offset of each block, and the block's position in the store.
 //! - The *head* is the pack's metadata, such as its range of offsets and how far it is compacted. A finished pack is
 //!   never changed in place, so changing its head means writing the whole pack again.
