@@ -36,7 +36,7 @@
 //! - `decoding_doubts`: bytes that can be read in two ways
 //! - `decoding_files`: the choices among the files of `--schema`, and what those files may have
 //! - `pack` and `pack_kills`: packing by the command and by a server, and kills amid it
-//! - `imported_times`: the times that records name themselves
+//! - `imported_times` and `late_records`: the times that records name themselves, and searches by them
 //! - `backup` and `backup_losses`: copies of a directory and of a server, also after its files were removed
 //! - `backup_sequences`: what a backup prunes, and what it reports, after several mishaps
 //! - `standby`: a copy's time, and the warning and the metrics of `backup --follow`
