@@ -33,17 +33,19 @@ fn lines(offsets: Range<i64>) -> String {
 }
 
 fn values_in(dir: &Path) -> String {
-    run_in(dir, "--log t read").success()
+    run_in(dir, "--log t~0 read").success()
 }
 
 /// Checks what the commands show with these flags, which name a directory or a server.
 fn check_commands(place: &str, kept: Range<i64>) {
     let command = |words: &str| run(&format!("{words} {place}"));
-    for words in ["--log t read", "read --topic t", "--log t read --offset @1970-01-01T00:00:00Z"] {
+    for words in
+        ["--log t~0 read", "read --topic t", "--log t~0 read --offset @1970-01-01T00:00:00Z"]
+    {
         assert_eq!(command(words).success(), lines(kept.clone()), "{words} {place}");
     }
-    assert_eq!(command(&format!("--log t read --offset {}", kept.start - 1)).exit, Some(4));
-    let info: Value = command("--log t info --output json").success().parse().expect("JSON");
+    assert_eq!(command(&format!("--log t~0 read --offset {}", kept.start - 1)).exit, Some(4));
+    let info: Value = command("--log t~0 info --output json").success().parse().expect("JSON");
     assert_eq!(info["lowest_offset"], kept.start);
     assert_eq!(info["first_local_offset"], Value::Null);
 }
@@ -133,9 +135,9 @@ fn a_hold_and_an_open_transaction_keep_records_inside_a_segment() {
     let (broker, mut kafka) = filled(&[]);
     let mut producer = Transactional::start(broker.address(), "app");
     producer.send(TOPIC, 0, &["10", "11"]).expect("stored");
-    block_on(broker.0.run(0, "--log t cursors set slow 4 --hold")).expect("set");
+    block_on(broker.0.run(0, "--log t~0 cursors set slow 4 --hold")).expect("set");
     assert_eq!([7, 12].map(|before| kafka.delete_records(TOPIC, before)), [Ok(4); 2]);
-    block_on(broker.0.run(0, "--log t cursors set slow 12")).expect("set");
+    block_on(broker.0.run(0, "--log t~0 cursors set slow 12")).expect("set");
     assert_eq!(kafka.delete_records(TOPIC, 11), Ok(10));
     producer.commit().expect("committed");
     assert_eq!(values_in(&broker.0.log_dir(0)), lines(10..12));
@@ -228,7 +230,7 @@ fn deleted_records_are_no_gap_for_a_backup_and_stay_deleted_in_a_restore() {
 
     fill(&mut kafka, TOPIC, 14..20);
     assert_eq!(kafka.delete_records(TOPIC, 16), Ok(16));
-    block_on(broker.0.run(0, "--log t truncate --before 20")).expect("truncated");
+    block_on(broker.0.run(0, "--log t~0 truncate --before 20")).expect("truncated");
     let gap = run(&of_server);
     assert!(gap.exit == Some(4) && gap.stderr.contains("offsets 16 to 19"), "{}", gap.stderr);
 }
@@ -373,7 +375,7 @@ fn deleted_records_need_consent_if_the_backup_has_missed_an_abort() {
     assert_eq!(kafka.delete_records(TOPIC, 1), Ok(1));
     fill(&mut kafka, TOPIC, 11..20);
     assert_eq!(kafka.delete_records(TOPIC, 20), Ok(20));
-    block_on(broker.0.run(0, "--log t truncate --before end")).expect("truncated");
+    block_on(broker.0.run(0, "--log t~0 truncate --before end")).expect("truncated");
     assert!(broker.0.end(0, Signal::TERM));
     back_up(&dir, &copy).success();
     let output = undelete(&copy, "--output json");

@@ -189,7 +189,7 @@ fn readers_that_wait_for_the_bucket_hold_up_no_other_request() {
     until("the downloads", || has_downloads().then_some(()));
     server.append(1..2);
     assert_eq!(server.document("/v1/logs/t/records")["records"][1]["text"], value(1));
-    assert_eq!(server.on_server("--log t read").success(), lines(0..2));
+    assert_eq!(server.on_server("--log t~0 read").success(), lines(0..2));
     assert!(begun.elapsed() < NO_WAIT, "BLOCKED: a local read has waited for the bucket");
 }
 

@@ -236,7 +236,7 @@ fn a_hint_names_the_first_partition_with_its_number() {
     }
 
     place.run("logs delete t~0 --yes").success();
-    assert_notes(place.run("topics list"), "`proglog logs create t~0 ");
+    assert_notes(place.run("logs list"), "`proglog logs create t~0 ");
     place.run("logs create t~0").success();
     assert_eq!(place.run("topics list").stderr, "");
 }

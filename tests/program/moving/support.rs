@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::broker::support::block_on;
-use crate::cli::support::RunOutput;
+use crate::cli::support::{RunOutput, alone};
 use crate::kafka::{
     Batch, Commit, Connection, EARLIEST, LATEST, Member, Record, decode, position_after,
 };
@@ -102,7 +102,7 @@ impl Move {
 
     /// The offsets of the records that DEST has in a log.
     pub(super) fn copied_offsets(&self, log: &str) -> Vec<i64> {
-        let lines = self.in_copy(&format!("read --log {log} --format %o"));
+        let lines = self.in_copy(&format!("read --log {} --format %o", alone(log)));
         lines.lines().map(|line| line.parse().expect("an offset")).collect()
     }
 

@@ -251,8 +251,8 @@ fn no_search_by_time_passes_records_that_a_transaction_holds_back() {
     let time = "@1970-01-01T00:00:04Z";
     let run = |words: String| block_on(broker.0.run(0, &words)).expect(&words);
     run(format!("groups reset {GROUP} --topic {TOPIC} --to {time} --yes"));
-    run(format!("--log {TOPIC} cursors set set {time}"));
-    run(format!("--log {TOPIC} read --cursor read --offset {time}"));
+    run(format!("--log {TOPIC}~0 cursors set set {time}"));
+    run(format!("--log {TOPIC}~0 read --cursor read --offset {time}"));
     for name in [GROUP, "set", "read"] {
         assert_eq!(
             broker.connect().committed(name, TOPIC, 0).expect("an offset").offset,
