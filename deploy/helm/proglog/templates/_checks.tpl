@@ -28,6 +28,10 @@ bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
 {{- if and (le $diskHigh $diskLow) (lt $diskHigh 100) -}}
 {{- fail (printf "settings.disk-high: %d is not above disk-low, %d: appends stop at the first, and resume below the second" $diskHigh $diskLow) -}}
 {{- end -}}
+{{- $retainBytes := index .Values.settings "retain-bytes" | toJson | trimAll "\"" -}}
+{{- if and (regexMatch "^[0-9.]+$" $retainBytes) (lt (float64 $retainBytes) 1048576.0) -}}
+{{- fail (printf "settings.retain-bytes: %s has no unit, and so few bytes would keep next to nothing: write a size such as 100MiB, or 500000B if you mean bytes" $retainBytes) -}}
+{{- end -}}
 {{- $unavailable := int .Values.disruptionBudget.maxUnavailable -}}
 {{- $tolerated := div (sub $replicas 1) 2 | int -}}
 {{- if and (gt $replicas 1) (gt $unavailable $tolerated) -}}
