@@ -58,6 +58,20 @@ fn read_stops_at_damage_or_skips_it() {
 }
 
 #[test]
+fn a_skipped_record_separates_a_match_from_its_context() {
+    let place = damaged();
+    for (pattern, printed) in [
+        ("rec2", "rec1\nrec2\nrec3\n"),
+        ("rec3", "rec2\nrec3\n--\nrec5\n"),
+        ("rec5", "rec3\n--\nrec5\nrec6\n"),
+        ("rec6", "rec5\nrec6\nrec7\n"),
+    ] {
+        let said = place.run(&format!("read --grep {pattern} -C 1 --skip-corrupt"));
+        assert_eq!((said.exit, said.stdout.as_str()), (Some(3), printed), "{pattern}");
+    }
+}
+
+#[test]
 fn verify_and_dump_index_name_the_place() {
     let place = damaged();
     let said = place.run("verify");

@@ -64,8 +64,8 @@ Filters select among the records of --offset, --since and --until, and all of th
 and --tail count matches. A cursor moves past the other records, too. A search that couldn't look at some
 records prints its matches, and then exits with 1.
 
--A, -B and -C print context as grep does. Each match stays together with its context, and `value` and
-templates print -- between records that aren't neighbours.
+-A, -B and -C print context as grep does. Context stays with its match up to the next match, and
+`value` and templates print -- between records that aren't neighbours.
 
 With --latest, filters select among the newest records, so they never return an older value. --follow then
 goes on with every record that is appended.

@@ -47,6 +47,8 @@ pub(super) struct Surroundings {
     is_apart: bool,
     /// No match was seen from this offset on.
     pub(super) quiet_from: Offset,
+    /// The first offsets of the gaps that the output hasn't passed yet. A scan names its gaps only after its records.
+    pub(super) gap_starts: Vec<Offset>,
 }
 
 impl Buffer {
@@ -81,12 +83,20 @@ impl Surroundings {
             n_following: 0,
             is_apart: false,
             quiet_from: first_match,
+            gap_starts: Vec::new(),
         }
     }
 
     /// Whether the next record is context of the last match.
     pub(super) const fn is_after_match(&self) -> bool {
         self.n_following > 0
+    }
+
+    /// Moves the output on to this offset, and returns whether that passes a gap.
+    pub(super) fn pass_gaps(&mut self, offset: Offset) -> bool {
+        let n_gaps = self.gap_starts.len();
+        self.gap_starts.retain(|start| *start > offset);
+        self.gap_starts.len() < n_gaps
     }
 
     /// Takes the next record, and its text. Leaves any allocation in `text`, for the next record.

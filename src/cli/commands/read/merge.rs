@@ -9,7 +9,7 @@ use std::collections::BinaryHeap;
 use std::io;
 use std::ops::Range;
 
-use super::buffer::{Buffer, Buffered, Surroundings};
+use super::buffer::{Buffer, Buffered, Role, Surroundings};
 use super::filter_args::Verdict;
 use super::renderer::Renderer;
 use super::source::Source;
@@ -140,7 +140,12 @@ impl Merge<'_> {
             held_bytes -= partition.buffer.n_bytes();
             self.fill(partition, share)?;
             // All entries of one record leave the buffer together, since a buffer that is dropped is read again.
-            while let Some(record) = partition.buffer.records.pop_front() {
+            while let Some(mut record) = partition.buffer.records.pop_front() {
+                if let Some(surroundings) = &mut partition.surroundings
+                    && record.role != Role::Undecoded
+                {
+                    record.is_apart |= surroundings.pass_gaps(record.offset);
+                }
                 if !emit(index, &record, &partition.buffer.text[record.text.clone()])? {
                     return Ok(());
                 }
@@ -263,6 +268,9 @@ impl Merge<'_> {
         if !self.only_orders {
             let unreported = partition.reported_before..scanned.next;
             for gap in scanned.gaps {
+                if let Some(surroundings) = &mut partition.surroundings {
+                    surroundings.gap_starts.push(gap.offsets.start);
+                }
                 self.source.report(&partition.log, gap, &unreported, "");
             }
         }
