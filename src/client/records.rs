@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::time::Instant;
 use tonic::Streaming;
 
@@ -11,6 +12,7 @@ use super::connection::Connection;
 use super::record_fingerprint::{RecordFingerprint, log_replaced};
 use super::{Client, ClientError};
 use crate::error::StableCode;
+use crate::log::FrameBuffer;
 use crate::records::filter::RecordFilter;
 use crate::service::{Chunk, Header, Missing, Offset, Record};
 use crate::wire::v1;
@@ -45,6 +47,8 @@ pub struct Records {
     /// Records are skipped until one has reached this time, in Unix microseconds.
     start_time_us: Option<u64>,
     filter: Option<RecordFilter>,
+    /// If the caller accepts frames: the records of the last chunk that came in that form.
+    frames: Option<Bytes>,
     /// The open stream, if there is one, and its connection.
     stream: Option<OpenStream>,
     backoff: Backoff,
@@ -69,6 +73,7 @@ impl Records {
             options,
             start_time_us: None,
             filter: None,
+            frames: None,
             stream: None,
             backoff,
             is_done: false,
@@ -92,6 +97,18 @@ impl Records {
         self.filter = filter.if_any();
         self.stream = None;
         self
+    }
+
+    /// Lets the server send records as frames, which spares building each of them. Their chunk then has no records, so
+    /// the caller has to call [`Records::take_frames`] after each chunk.
+    pub(crate) fn accepting_frames(mut self) -> Records {
+        self.frames = Some(Bytes::new());
+        self
+    }
+
+    /// The frames of the last chunk, each of which [`FrameBuffer::first_record`] can decode.
+    pub(crate) fn take_frames(&mut self) -> Bytes {
+        self.frames.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// Lets the stream go on up to `end`, or tail the log without one. It still notices if the log is replaced.
@@ -167,7 +184,10 @@ impl Records {
 
     /// Opens a new stream at the current position, and checks that the server still has the same log.
     async fn open(&mut self) -> Result<OpenStream, AttemptFailure> {
-        let request = &request(self.position, &self.options, self.filter.as_ref());
+        let request = &v1::ConsumeBatchRequest {
+            accepts_frames: self.frames.is_some() && self.start_time_us.is_none(),
+            ..request(self.position, &self.options, self.filter.as_ref())
+        };
         let open = |connection: Connection| async move {
             let opened = connection.clone().consume_batch(request.clone()).await?;
             Ok(opened.map(|messages| (connection, messages)))
@@ -257,7 +277,7 @@ impl Records {
         let missing: Vec<Missing> = message.missing.into_iter().map(Missing::from).collect();
         let is_ordered = records.is_sorted_by(|one, next| one.offset < next.offset)
             && records.first().is_none_or(|first| first.offset >= self.position);
-        if !is_ordered {
+        if !is_ordered || !self.keep_frames(message.frames) {
             self.is_done = true;
             let reason = format!("records out of order after offset {}", self.position);
             return Err(self.client.error(AttemptFailure::Protocol(reason)));
@@ -273,6 +293,29 @@ impl Records {
             records.retain(|record| filter.span.contains(&record.borrowed()));
         }
         Ok(Chunk { records, missing, next: self.position })
+    }
+
+    /// Keeps the frames of a message, and moves past them. Returns whether they are well-formed and in order.
+    fn keep_frames(&mut self, frames: Bytes) -> bool {
+        let Some(kept) = &mut self.frames else { return frames.is_empty() };
+        let mut next = self.position;
+        let mut rest = &frames[..];
+        while !rest.is_empty() {
+            let Some(record) = FrameBuffer::first_record(rest).filter(|it| it.offset >= next)
+            else {
+                return false;
+            };
+            next = record.offset.next();
+            rest = &rest[record.frame_bytes as usize..];
+            if rest.is_empty() {
+                // The fingerprint is compared with that of a message, in which 0 stands for no time.
+                let last = v1::Record::from(Record::from(record.to_record()));
+                self.last_record = Some(RecordFingerprint::of(&last.into()));
+            }
+        }
+        self.position = next;
+        *kept = frames;
+        true
     }
 }
 
@@ -303,5 +346,6 @@ fn request(
         max_records: options.max_records,
         max_bytes: options.max_bytes,
         skip_corrupt: options.skip_corrupt,
+        accepts_frames: false,
     }
 }

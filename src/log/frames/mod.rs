@@ -4,6 +4,8 @@
 //! has checked its frame. The cursor expands stored batches, so its callers see only records.
 
 pub(in crate::log) mod expansion_cache;
+#[cfg(feature = "program")]
+pub(in crate::log) mod frame_buffer;
 pub(in crate::log) mod frame_cursor;
 pub(in crate::log) mod frame_error;
 pub(in crate::log) mod frame_lengths;

@@ -61,10 +61,17 @@ struct ChunkReader {
     next: Offset,
     limits: ScanLimits,
     follows: bool,
+    sends_frames: bool,
     filter: Option<Arc<RecordFilter>>,
     _filter_memory: Reservation,
     buffer_memory: Reservation,
     has_sent: bool,
+}
+
+/// The content of one message: a chunk, whose records may be in `frames` instead.
+struct Content {
+    chunk: Chunk,
+    frames: Vec<u8>,
 }
 
 /// Streams all records from `from` on, forever. If that offset is past the end of the log, waits for it, as the Go
@@ -81,6 +88,7 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::Consume
         next: from,
         limits,
         follows: true,
+        sends_frames: false,
         filter: None,
         _filter_memory: Reservation::default(),
         buffer_memory: Reservation::default(),
@@ -89,7 +97,7 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::Consume
     let message =
         |record: crate::service::Record| v1::ConsumeResponse { record: Some(record.into()) };
     Box::pin(reader.into_chunks().flat_map(move |chunk| match chunk {
-        Ok(chunk) => {
+        Ok(Content { chunk, .. }) => {
             stream::iter(chunk.records).map(move |record| Ok(message(record))).left_stream()
         }
         Err(error) => stream::iter([Err(status(&error))]).right_stream(),
@@ -127,19 +135,21 @@ pub(super) async fn in_batches(
         next: at,
         limits,
         follows: request.follow,
+        sends_frames: request.accepts_frames && !request.follow && filter.is_none(),
         filter: filter.map(Arc::new),
         _filter_memory: filter_memory,
         buffer_memory: Reservation::default(),
         has_sent: false,
     };
 
-    let message = |chunk: Chunk| v1::ConsumeBatchResponse {
+    let message = |Content { chunk, frames }| v1::ConsumeBatchResponse {
+        frames: frames.into(),
         next_offset: Some(chunk.next.0),
         records: chunk.records.into_iter().map(v1::Record::from).collect(),
         missing: chunk.missing.into_iter().map(v1::Missing::from).collect(),
     };
-    let messages = reader.into_chunks().map(move |chunk| match chunk {
-        Ok(chunk) => Ok(message(chunk)),
+    let messages = reader.into_chunks().map(move |content| match content {
+        Ok(content) => Ok(message(content)),
         Err(error) => Err(status(&error)),
     });
     Ok(Box::pin(messages))
@@ -208,7 +218,7 @@ async fn after_flush<T>(future: impl Future<Output = T>) -> T {
 
 impl ChunkReader {
     /// Streams chunks up to the end of the range, or to the first error.
-    fn into_chunks(self) -> impl Stream<Item = Result<Chunk, ServiceError>> + Send {
+    fn into_chunks(self) -> impl Stream<Item = Result<Content, ServiceError>> + Send {
         stream::unfold(Some(self), async |reader| {
             let mut reader = reader?;
             match reader.next_chunk().await {
@@ -253,29 +263,40 @@ impl ChunkReader {
         }
     }
 
-    async fn next_chunk(&mut self) -> Result<Option<Chunk>, ServiceError> {
+    async fn read(&self) -> Result<Content, ServiceError> {
+        let log = &self.source.log;
+        let limits = ScanLimits { max_bytes: self.max_bytes(), ..self.limits };
+        if self.sends_frames
+            && let Some((frames, next)) = log.scan_as_frames(self.next, limits).await?
+        {
+            return Ok(Content { chunk: Chunk { next, ..Chunk::default() }, frames });
+        }
+        let chunk = search(log, self.next, limits, self.filter.as_ref()).await?;
+        Ok(Content { chunk: defer_large_record(chunk), frames: Vec::new() })
+    }
+
+    async fn next_chunk(&mut self) -> Result<Option<Content>, ServiceError> {
         while self.limits.end.is_none_or(|end| self.next < end) {
             if !after_flush(self.wait_for_next()).await? {
                 return Ok(None);
             }
-            let scan = || {
-                let limits = ScanLimits { max_bytes: self.max_bytes(), ..self.limits };
-                search(&self.source.log, self.next, limits, self.filter.as_ref())
-            };
-            let chunk = match self.source.memory.read(scan, bytes_of).await {
-                // The stream's own last message may hold the memory, and a client may pause for as long as it likes.
-                Err(ServiceError { code: StableCode::Busy, .. }) if self.has_sent => continue,
-                chunk => defer_large_record(chunk?),
-            };
+            let n_bytes = |content: &Content| bytes_of(&content.chunk) + content.frames.len();
+            let Content { chunk, frames } =
+                match self.source.memory.read(|| self.read(), n_bytes).await {
+                    // The stream's own last message may hold the memory, and a client may pause for as long as it likes.
+                    Err(ServiceError { code: StableCode::Busy, .. }) if self.has_sent => continue,
+                    content => content?,
+                };
             // Without a message, a client's deadline could pass in a long run of aborted records, and its retry would
             // begin that run again.
             let goes_on = self.limits.end.is_none_or(|end| chunk.next < end);
             let shows_progress = chunk.next > self.next && (goes_on || self.filter.is_some());
             self.next = chunk.next;
-            if shows_progress || !chunk.records.is_empty() || !chunk.missing.is_empty() {
+            let has_records = !chunk.records.is_empty() || !frames.is_empty();
+            if shows_progress || has_records || !chunk.missing.is_empty() {
                 self.has_sent = true;
                 self.count_buffer(&chunk);
-                return Ok(Some(chunk));
+                return Ok(Some(Content { chunk, frames }));
             }
         }
         Ok(None)
@@ -314,7 +335,9 @@ mod tests {
     fn message_bytes(chunk: Chunk) -> usize {
         let records = chunk.records.into_iter().map(v1::Record::from).collect();
         let missing = chunk.missing.into_iter().map(v1::Missing::from).collect();
-        v1::ConsumeBatchResponse { records, missing, next_offset: Some(u64::MAX) }.encoded_len()
+        let next_offset = Some(u64::MAX);
+        v1::ConsumeBatchResponse { records, missing, next_offset, frames: Bytes::new() }
+            .encoded_len()
     }
 
     #[test]

@@ -224,6 +224,24 @@ impl LogHandle {
         })
     }
 
+    /// Reads the records from `from` on as frames, and returns them with the offset at which to continue. Returns `None`
+    /// if they need any special care. The caller then has to use [`LogHandle::scan`].
+    pub(crate) async fn scan_as_frames(
+        &self,
+        from: Offset,
+        limits: ScanLimits,
+    ) -> Result<Option<(Vec<u8>, Offset)>, ServiceError> {
+        let meter = self.copy.meter();
+        let started = meter.start();
+        self.read_barrier(Some(from)).await?;
+        let read = move |log: &CommittedLog| {
+            Ok(log.scan(from).ok().and_then(|scan| chunk::read_frames(scan, &limits)))
+        };
+        let Ok(Some((buffer, next))) = self.copy.with_records(read).await else { return Ok(None) };
+        meter.count_read(started, buffer.n_records as u64, buffer.content_bytes as u64);
+        Ok(Some((buffer.into_frames(), next)))
+    }
+
     /// Calls `work` with a scan of this server's copy, which blocks the thread. Returns `None` if that fails. The caller
     /// then has to use [`LogHandle::scan`], which in a cluster confirms the bounds of the log and gets damaged records
     /// from a peer.

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::log::{Header, LogError, Offset, RecordRef, Scan, Visitor};
+use crate::log::{FrameBuffer, Header, LogError, Offset, RecordRef, Scan, Visitor};
 use crate::records::filter::RecordFilter;
 use crate::service::types::record::{BYTES_PER_RECORD, Record};
 
@@ -50,8 +50,23 @@ pub struct Missing {
 /// A chunk ends before a damaged record unless it begins with that: the intact records come out first, and the next
 /// read meets the damage.
 pub(crate) fn read(mut scan: Scan, limits: &ScanLimits) -> Result<Chunk, LogError> {
-    scan.limit_skipping((limits.max_bytes as u64).clamp(MIN_SKIPPED_BYTES, MAX_SKIPPED_BYTES));
+    limit_skipping(&mut scan, limits);
     ChunkBuilder::new(limits, None).fill(&mut scan, None)
+}
+
+/// Like [`read`], as frames and the offset at which to continue. Returns `None` if there is no record, or if records are
+/// missing or can't be read, since only a chunk can report that.
+pub(crate) fn read_frames(mut scan: Scan, limits: &ScanLimits) -> Option<(FrameBuffer, Offset)> {
+    limit_skipping(&mut scan, limits);
+    let end = limits.end.unwrap_or(Offset(u64::MAX));
+    let mut buffer = FrameBuffer::new(limits.max_records, limits.max_bytes);
+    scan.visit(end, None::<&RecordFilter>, &mut buffer).ok()?;
+    let is_whole = buffer.n_records > 0 && scan.take_lost().is_empty();
+    is_whole.then(|| (buffer, scan.position().min(end)))
+}
+
+fn limit_skipping(scan: &mut Scan, limits: &ScanLimits) {
+    scan.limit_skipping((limits.max_bytes as u64).clamp(MIN_SKIPPED_BYTES, MAX_SKIPPED_BYTES));
 }
 
 /// Like [`read`], but copies only the records that match. It ends after `deadline`, and where the scan pauses.

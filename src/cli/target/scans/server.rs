@@ -4,13 +4,15 @@ use std::collections::VecDeque;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
+use bytes::{Buf, Bytes};
+
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::{may_note_stop, note_stop};
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::cli::target::sink::{Gap, ScanRequest, Sink};
 use crate::client::{Records, RecordsOptions};
-use crate::log::{LogEntry, Offset};
+use crate::log::{FrameBuffer, LogEntry, Offset};
 use crate::service::{Chunk, Missing, Record};
 
 /// How long to wait for a chunk before checking whether to go on.
@@ -26,6 +28,8 @@ pub(crate) struct ServerScan {
     /// The records of the last chunk, of which the sink has taken the first `n_taken`.
     records: Vec<Record>,
     n_taken: usize,
+    /// The records of the last chunk that the sink hasn't taken yet, if they came as frames. Such a chunk has no gaps.
+    frames: Bytes,
     /// The gaps of the last chunk that the sink hasn't got yet.
     missing: VecDeque<Missing>,
     pub(super) position: Offset,
@@ -47,12 +51,13 @@ impl ServerScan {
             ..RecordsOptions::default()
         };
         let position = request.offsets.start;
-        let stream = server.of(log).records(position, options);
+        let stream = server.of(log).records(position, options).accepting_frames();
         ServerScan {
             server: server.clone(),
             stream: stream.matching(request.filter.cloned().unwrap_or_default()),
             records: Vec::new(),
             n_taken: 0,
+            frames: Bytes::new(),
             missing: VecDeque::new(),
             position,
         }
@@ -74,11 +79,20 @@ impl ServerScan {
     fn keep(&mut self, chunk: Chunk) {
         self.records = chunk.records;
         self.n_taken = 0;
+        self.frames = self.stream.take_frames();
         self.missing = chunk.missing.into();
     }
 
     /// Offers the sink what is left of the last chunk. Returns whether the scan goes on behind it.
     fn offer(&mut self, end: Offset, sink: &mut impl Sink) -> bool {
+        while let Some(record) = FrameBuffer::first_record(&self.frames) {
+            if record.offset >= end || !sink.take(&record) {
+                self.position = record.offset;
+                return false;
+            }
+            let n_bytes = record.frame_bytes as usize;
+            self.frames.advance(n_bytes);
+        }
         for record in &self.records[self.n_taken..] {
             skip_before(record.offset, &mut self.missing, sink);
             if record.offset >= end || !sink.take(&record.borrowed()) {

@@ -1,0 +1,104 @@
+//! Records as frames in one buffer. A server sends them like that to `read`, so that neither side builds each record.
+
+use super::selection::Visitor;
+use crate::log::base::format::frame::{self, Stamp};
+use crate::log::base::format::pack::split_frame;
+use crate::log::base::format::record::RecordRef;
+
+/// The buffer is zeroed in steps of this size, so that a few records don't pay for all of its capacity.
+const STEP_BYTES: usize = 16 << 10;
+
+/// Takes the records of a scan, within limits. Their frames name no batch, producer or transaction.
+#[derive(Debug)]
+pub(crate) struct FrameBuffer {
+    /// The frames, followed by zeros.
+    bytes: Vec<u8>,
+    n_bytes: usize,
+    max_records: usize,
+    max_bytes: usize,
+    pub(crate) n_records: usize,
+    /// The size of the records' values, keys and headers.
+    pub(crate) content_bytes: usize,
+}
+
+impl FrameBuffer {
+    /// A buffer that takes its first record whatever the limits are.
+    pub(crate) fn new(max_records: usize, max_bytes: usize) -> FrameBuffer {
+        let bytes = Vec::with_capacity(max_bytes + STEP_BYTES);
+        FrameBuffer { bytes, n_bytes: 0, max_records, max_bytes, n_records: 0, content_bytes: 0 }
+    }
+
+    pub(crate) fn into_frames(mut self) -> Vec<u8> {
+        self.bytes.truncate(self.n_bytes);
+        // The memory of a response counts by its length.
+        if self.n_bytes < self.max_bytes / 2 {
+            self.bytes.shrink_to_fit();
+        }
+        self.bytes
+    }
+
+    /// The record in the first of these frames, or `None` if that is malformed. Its checksum isn't compared.
+    #[inline(always)]
+    pub(crate) fn first_record(frames: &[u8]) -> Option<RecordRef<'_>> {
+        frame::decode_with(split_frame(frames).ok()?.0, true).ok()
+    }
+}
+
+impl Visitor for FrameBuffer {
+    #[inline(always)]
+    fn take(&mut self, record: &RecordRef<'_>) -> bool {
+        let mut n_content = record.value.len() + record.key.map_or(0, <[u8]>::len);
+        let n_encoded = n_content + record.headers.as_encoded().len();
+        let end = self.n_bytes + n_encoded + frame::MAX_OVERHEAD_BYTES as usize;
+        if self.n_records > 0 && (self.n_records >= self.max_records || end > self.max_bytes) {
+            return false;
+        }
+        if end > self.bytes.len() {
+            self.bytes.resize(end + STEP_BYTES, 0);
+        }
+
+        let RecordRef { offset, term, timestamp_us, .. } = *record;
+        let stamp = Stamp { offset, term, timestamp_us, ..Stamp::default() };
+        self.n_bytes += frame::encode_again(&mut self.bytes[self.n_bytes..], record, &stamp);
+        if !record.headers.is_empty() {
+            let headers = record.headers.iter();
+            n_content += headers.map(|(name, value)| name.len() + value.len()).sum::<usize>();
+        }
+        self.n_records += 1;
+        self.content_bytes += n_content;
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::{Append, Header, Log, LogConfig, NewRecord, Offset};
+
+    #[test]
+    fn the_frames_have_the_records_of_a_scan_up_to_a_limit() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+        let headers = [Header::new("name", "value")];
+        let keyed = NewRecord { headers: &headers, ..NewRecord::new(b"first").with_key(b"") };
+        log.append(&Append::new(&[keyed, NewRecord::new(b""), NewRecord::new(&[7; 40_000])]))
+            .unwrap();
+
+        for (max_records, max_bytes, n_taken) in
+            [(9, 1 << 20, 3), (2, 1 << 20, 2), (9, 1000, 2), (9, 1, 1)]
+        {
+            let mut buffer = FrameBuffer::new(max_records, max_bytes);
+            let mut scan = log.scan(Offset(0)).unwrap();
+            while scan.next_record().is_some_and(|record| buffer.take(&record.unwrap())) {}
+
+            let frames = buffer.into_frames();
+            let mut rest = &frames[..];
+            for offset in (0..n_taken).map(Offset) {
+                let record = FrameBuffer::first_record(rest).unwrap();
+                assert_eq!(record.to_record(), log.read(offset).unwrap());
+                rest = &rest[record.frame_bytes as usize..];
+            }
+            assert!(rest.is_empty());
+        }
+    }
+}
