@@ -20,7 +20,7 @@ pub(super) fn others(leader: usize) -> [usize; 2] {
 
 /// The values that one node shows, separated by spaces.
 pub(super) fn read(servers: &Servers, number: usize) -> String {
-    let command = format!("--log {TOPIC} read");
+    let command = format!("--log {TOPIC}~0 read");
     let lines = until("a read", || block_on(servers.run(number, &command)).ok());
     Vec::from_iter(lines.lines()).join(" ")
 }
