@@ -3,7 +3,7 @@
 use super::selection::Visitor;
 use crate::log::base::format::frame::{self, Stamp};
 use crate::log::base::format::pack::split_frame;
-use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::record::{NewRecord, RecordRef};
 
 /// The buffer is zeroed in steps of this size, so that a few records don't pay for all of its capacity.
 const STEP_BYTES: usize = 16 << 10;
@@ -47,9 +47,12 @@ impl FrameBuffer {
 impl Visitor for FrameBuffer {
     #[inline(always)]
     fn take(&mut self, record: &RecordRef<'_>) -> bool {
-        let mut n_content = record.value.len() + record.key.map_or(0, <[u8]>::len);
-        let n_encoded = n_content + record.headers.as_encoded().len();
-        let end = self.n_bytes + n_encoded + frame::MAX_OVERHEAD_BYTES as usize;
+        let RecordRef { value, key, offset, term, timestamp_us, record_type, .. } = *record;
+        // The record of an uncompressed batch lists its headers, and that of a frame has them encoded.
+        let headers = record.headers.as_listed();
+        let listed = NewRecord { value, key, headers, timestamp_us, record_type };
+        let max_bytes = listed.content_bytes() + frame::MAX_OVERHEAD_BYTES;
+        let end = self.n_bytes + max_bytes as usize + record.headers.as_encoded().len();
         if self.n_records > 0 && (self.n_records >= self.max_records || end > self.max_bytes) {
             return false;
         }
@@ -57,15 +60,20 @@ impl Visitor for FrameBuffer {
             self.bytes.resize(end + STEP_BYTES, 0);
         }
 
-        let RecordRef { offset, term, timestamp_us, .. } = *record;
         let stamp = Stamp { offset, term, timestamp_us, ..Stamp::default() };
-        self.n_bytes += frame::encode_again(&mut self.bytes[self.n_bytes..], record, &stamp);
-        if !record.headers.is_empty() {
-            let headers = record.headers.iter();
-            n_content += headers.map(|(name, value)| name.len() + value.len()).sum::<usize>();
-        }
+        let out = &mut self.bytes[self.n_bytes..];
+        self.n_bytes += if headers.is_empty() {
+            frame::encode_again(out, record, &stamp)
+        } else {
+            frame::encode_into(out, &listed, &stamp)
+        };
+
         self.n_records += 1;
-        self.content_bytes += n_content;
+        self.content_bytes += value.len() + key.map_or(0, <[u8]>::len);
+        if !record.headers.is_empty() {
+            let sizes = record.headers.iter().map(|(name, value)| name.len() + value.len());
+            self.content_bytes += sizes.sum::<usize>();
+        }
         true
     }
 }

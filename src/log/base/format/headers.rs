@@ -51,6 +51,13 @@ impl<'a> Headers<'a> {
         Headers { encoded: &[], listed }
     }
 
+    /// The headers if they are listed, and none if they are encoded.
+    #[cfg(feature = "program")]
+    #[inline(always)]
+    pub(in crate::log) const fn as_listed(&self) -> &'a [Header] {
+        self.listed
+    }
+
     /// The header fields of a record that was decoded from a frame, followed by the fields of its batch.
     #[inline(always)]
     pub(in crate::log) const fn as_encoded(&self) -> &'a [u8] {
