@@ -141,7 +141,9 @@ fn a_member_that_leaves_while_the_catalog_cannot_be_written_is_removed_later() {
     assert_eq!(consumer.leave(&member), Ok(()));
     until("the write fails", || broker.0.said(0).contains("can't be stored").then_some(()));
     let reset = format!("groups reset g --topic t --to end --yes {server}");
-    assert_fails(&reset, "has 1 member,");
+    // Right after one of the server's own attempts to write, the reset fails because of the obstacle instead.
+    let names_member = || run(&reset).expect_err("a member is left").contains("has 1 member,");
+    until("the reset names the member", || names_member().then_some(()));
     fs::remove_dir(&obstacle).expect("removed");
     until("the group has no members", || run(&reset).ok());
 }
