@@ -67,6 +67,7 @@ mod backup;
 mod bucket;
 #[cfg(feature = "directory")]
 #[doc(hidden)]
+#[allow(rustdoc::bare_urls, reason = "its comments are help texts for a terminal")]
 pub mod cli;
 #[cfg(feature = "program")]
 pub mod client;
