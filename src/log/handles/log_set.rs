@@ -33,7 +33,7 @@ use crate::log::single::opening::inventory::Purpose;
 /// logs.create(&name, LogSettings::default())?;
 /// let orders = logs.get(&name)?;
 /// orders.append(&Append::new(&[NewRecord::new(b"hello")]))?;
-/// assert_eq!(logs.list()?.n_named(), 1);
+/// assert!(logs.list()?.logs().any(|log| log.name == name));
 /// # Ok(())
 /// # }
 /// ```
