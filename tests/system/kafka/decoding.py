@@ -1,4 +1,4 @@
-"""`read --decode` returns what confluent-kafka's deserializers do, and the guide in docs/search.md runs as printed."""
+"""`read --decode` returns what confluent-kafka's deserializers do, and docs/decoding.md runs as printed."""
 
 import base64
 import json
@@ -45,7 +45,7 @@ def assert_decodes(flags: str, expected: dict[str, list]) -> None:
 
 def run_guide(heading: str, registry: str = "") -> None:
     """Runs the commands of a section, with the addresses of this check, and compares the output that it shows."""
-    section = (ROOT / "docs/search.md").read_text().split(f"# {heading}\n")[1].split("\n#")[0]
+    section = (ROOT / "docs/decoding.md").read_text().split(f"# {heading}\n")[1].split("\n#")[0]
     section = section.replace("kafka-1:9092", KAFKA).replace("localhost:8080", HTTP)
     section = section.replace("http://registry:8081", registry)
     blocks = re.findall(
