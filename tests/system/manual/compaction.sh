@@ -1,0 +1,5 @@
+# The set-up of docs/compaction.md for tests/harness/session.
+# shellcheck disable=SC2034
+
+# How well the records compress depends on their timestamps.
+varies='s/ to [0-9]+ B, / to SIZE, /'
