@@ -10,17 +10,15 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
+PAGES = ("docs/kubernetes.md", "docs/kubernetes-recovery.md", "CHANGELOG.md")
 TIMEOUT_SECONDS = 300
-# What differs between runs: dates, the cluster's id, which node leads or responds, and the measurements of a status.
-VARYING = (
-    r"\w{3} \w{3} +\d+ [\d:]{8} \d{4}|\b[0-9a-f]{16}\b|proglog-\d(?= sees)"
-    r"|(?:leader|follower) .*(?= never )"
-)
+# What differs between runs: the cluster's id, which node leads or responds, and the measurements of a status.
+VARYING = r"\b[0-9a-f]{16}\b|proglog-\d(?= sees)|(?:leader|follower) .*(?= never )"
 
 
 def _code(heading: str) -> list[str]:
     """The indented code blocks under a heading. One with `$` lines includes their output and its empty lines."""
-    page = "".join((ROOT / name).read_text() for name in ("docs/kubernetes.md", "docs/lost-site.md", "CHANGELOG.md"))
+    page = "".join((ROOT / name).read_text() for name in PAGES)
     section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", page, re.M | re.S)
     assert section, f"the manual has no heading {heading!r}"
     found = re.findall(r"^    \$ .*\n(?:    .*\n|\n(?=    ))*|(?:^    .*\n)+", section[1], re.M)

@@ -79,7 +79,7 @@ class Scenarios:
     def install(self) -> None:
         self.set_values(blocks("Install")[1])
         expect_failure("helm install proglog deploy/helm/proglog", "set `insecure: true`")
-        run_and_compare("Install", 2)
+        assert "appended 1 record at offset 0 (fsync)" in run(blocks("Install")[2])
         run_and_compare("Connect", 1)
         with self.clients.load():
             self.pods.wait_ready(3)

@@ -18,15 +18,15 @@ GAP = 10_000_000
 
 
 def commands_of(heading: str) -> list[str]:
-    """The commands under a heading of the page on a lost site."""
-    section = (ROOT / "docs/lost-site.md").read_text().split(f"# {heading}\n")[1].split("\n#")[0]
+    """The commands under a heading of the page on restores."""
+    section = (ROOT / "docs/restore.md").read_text().split(f"# {heading}\n")[1].split("\n#")[0]
     return [" ".join(block.replace("\\\n", "").split()) for block in re.findall(r"(?:^    .*\n)+", section, re.M)]
 
 
 def commands_of_the_manual() -> list[str]:
     """The commands that restore the directory, start the first node, and start a further one."""
     starts = commands_of("Start a cluster by hand")
-    return [*commands_of("Restore from the bucket"), *(f"{start} --bucket s3://backups/proglog" for start in starts)]
+    return [*commands_of("Take the bucket over"), *(f"{start} --bucket s3://backups/proglog" for start in starts)]
 
 
 def as_node(command: str, nodes: Nodes, name: str, url: str) -> str:
