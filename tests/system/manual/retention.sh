@@ -1,4 +1,9 @@
 # The set-up of docs/retention.md for tests/harness/session: a server whose topic has old and new records.
+# shellcheck disable=SC2034
+
+# The compressed size depends on the timestamps, and on where the segments end.
+varies='s/[0-9.]+ KiB/SIZE/g'
+polled='^proglog topics describe'
 
 {
     proglog topics create clicks
