@@ -84,9 +84,9 @@ def check_rsyslog() -> None:
 def check_manual() -> None:
     """Runs the manual's server and the example in Python, at addresses of their own."""
     section = (ROOT / "docs/kafka.md").read_text().split("## Start\n")[1].split("\n## ")[0]
-    (serve,) = re.findall(r"^    .*", section.replace("127.0.0.1:9092", KAFKA), re.M)
+    (serve,) = re.findall(r"^    \$ (proglog serve .*) 2>", section.replace("127.0.0.1:9092", KAFKA), re.M)
     python = (ROOT / "examples/python/kafka_group.py").read_text().replace("127.0.0.1:9092", KAFKA)
-    with background(f"{serve.strip()} --http-addr {HTTP} --grpc-addr {GRPC} >served 2>&1"):
+    with background(f"{serve} --http-addr {HTTP} --grpc-addr {GRPC} >served 2>&1"):
         wait_until("the server is ready", lambda: is_ready(HTTP))
         run(f"kcat -b {KAFKA} -P -t orders", "one\ntwo\n")
         assert run("python", python) == "0 b'one'\n1 b'two'\n2 b'three'\n"
