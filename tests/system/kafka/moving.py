@@ -21,7 +21,7 @@ N_RECORDS = 10
 def commands(heading: str, page: str = "moving.md") -> list[str]:
     """The commands of a section, with the addresses of this check."""
     section = (ROOT / "docs" / page).read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    section = section.replace("\\\n", "").replace("kafka-1:9092", KAFKA).replace("127.0.0.1:9093", NEW)
+    section = re.sub(r"127\.0\.0\.1:909[23]", NEW, section.replace("\\\n", "")).replace("kafka-1:9092", KAFKA)
     found = re.findall(r"^ {4,}(?:\$ )?(proglog .*?)(?: &)?$", section, re.M)
     return [f"env PROGLOG_HTTP_ADDR={HTTP} PROGLOG_GRPC_ADDR={GRPC} {command}" for command in found]
 
@@ -67,7 +67,8 @@ def check_manual_of_a_cut_over() -> None:
 
 
 def check_manual_of_a_move_of_users_and_rules() -> None:
-    serve, export, import_rules, add_alice = (commands("Cut over")[index] for index in (3, 4, 5, 6))
+    serve = commands("Cut over")[3]
+    export, import_rules, add_alice = commands("Move the rules from Kafka", "stored-access.md")
     login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\n"
     login += "sasl.username={0}\nsasl.password={0}-secret\n"
     files = {"kafka.properties": login.format("root"), "root.properties": login.format("root")}
