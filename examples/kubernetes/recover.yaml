@@ -1,4 +1,5 @@
-# Inspects or recovers one volume: docs/kubernetes.md, "Disaster recovery: quorum lost". Set the image and the claim.
+# Inspects or recovers one volume: docs/kubernetes-recovery.md, "Disaster recovery: quorum lost". Set the image and the
+# claim.
 apiVersion: v1
 kind: Pod
 metadata: {name: recover}

@@ -1,5 +1,5 @@
-# Restores the backup in a bucket to the first node: docs/lost-site.md, "Restore from the bucket on Kubernetes". Set
-# the image, the URL, the region or endpoint, and the claim's size and class. For `replicas: 1`, remove
+# Restores the backup in a bucket to the first node: docs/kubernetes-recovery.md, "Restore from the bucket on
+# Kubernetes". Set the image, the URL, the region or endpoint, and the claim's size and class. For `replicas: 1`, remove
 # `--node-name, proglog-0`.
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,5 +1,5 @@
-# Restores a backup to the first node: docs/lost-site.md, "Restore a backup on Kubernetes". Set the image, and the
-# claim's size and class. For `replicas: 1`, remove `--node-name, proglog-0`.
+# Restores a backup to the first node: docs/kubernetes-recovery.md, "Restore a backup on Kubernetes". Set the image, and
+# the claim's size and class. For `replicas: 1`, remove `--node-name, proglog-0`.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -113,7 +113,7 @@ stable_codes! {
     /// The server has too many bytes in flight, or too many passwords to check. Retry.
     Busy = row("busy", Failed).http(503).grpc(ResourceExhausted).retry_after(1)
         .hint("retry shortly, with backoff"),
-    /// The catalog of logs is damaged. See docs/logs.md#a-damaged-catalog.
+    /// The catalog of logs is damaged. See docs/failures.md#the-catalog-is-damaged.
     CatalogDamaged = row("catalog_damaged", Damaged).http(503).grpc(FailedPrecondition)
         .hint("no record is lost; restore the file from a backup, or stop the server and run `proglog \
             verify`, which says what to do"),

@@ -25,7 +25,7 @@ impl SyncLoad {
         if is_due {
             tracing::warn!(
                 "appends wait for the syncs of many logs, one for each; a single node with a WAL shares one sync \
-                 among all logs: see \"One node with a WAL\" in docs/performance.md"
+                 among all logs: see \"One node with a WAL\" in docs/cluster.md"
             );
         }
         let written = write();
