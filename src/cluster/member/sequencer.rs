@@ -1,6 +1,6 @@
 //! The leader's write path. The requests that wait together are decided as one round, which is one Raft entry: so
-//! appends to many logs share a sync. While rounds are in flight further requests accumulate, and a lone one never
-//! waits.
+//! appends to many logs share a sync. A lone request never waits. Those that come during a sync of the WAL couldn't
+//! be durable here before the next one, so they accumulate until it ends.
 //!
 //! Invariant: every outcome waits until its round is executed here. A rejection or a duplicate may rest on a round that
 //! is never committed.
@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -38,9 +38,8 @@ use crate::service::{Records, ServiceError};
 /// With this many rounds in flight, requests accumulate, here and in the router's queue. A round that is full
 /// here doesn't wait.
 ///
-/// The rounds that are proposed during one sync of the WAL share the next one. With a limit of two, a request that
-/// comes during a sync would mostly wait for two more. This limit doesn't bound memory: the servers' budgets for
-/// requests do.
+/// A round stays in flight after its local sync, until it is replicated and applied. The limit is so high that those
+/// steps don't hold up the next sync. It doesn't bound memory: the servers' budgets for requests do.
 const MAX_IN_FLIGHT: usize = 16;
 
 /// How long requests accumulate without progress. After that the quorum may be lost, and only openraft knows whether
@@ -254,6 +253,9 @@ struct Rounds {
     progress: Instant,
     /// Each future delivers the outcomes of one round. If that has failed, it returns its decider's first round.
     in_flight: FuturesUnordered<BoxFuture<'static, Option<u64>>>,
+    /// Whether no sync of the WAL is known to have ended since the last proposal. `syncs` tells when one has.
+    is_unsynced: bool,
+    syncs: watch::Receiver<()>,
     /// See [`Sequencer::is_busy`].
     is_busy: Arc<AtomicBool>,
     pauses: Arc<Pauses>,
@@ -262,6 +264,8 @@ struct Rounds {
 impl Rounds {
     fn new(consensus: Consensus, limits: NodeLimits, max_record_bytes: u64) -> Rounds {
         Rounds {
+            is_unsynced: false,
+            syncs: consensus.log.syncs.subscribe(),
             consensus,
             limits,
             max_record_bytes,
@@ -284,7 +288,8 @@ impl Rounds {
         unloads.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let waits = !self.gathered.is_empty();
-            let is_busy = self.publish_busy();
+            let is_syncing = self.is_unsynced && !self.in_flight.is_empty();
+            let is_busy = self.publish_busy() || is_syncing;
             let is_due = waits && (!is_busy || self.progress.elapsed() >= MAX_WAIT);
             tokio::select! {
                 biased;
@@ -301,6 +306,7 @@ impl Rounds {
                         yield_now().await;
                     }
                 }
+                _ = self.syncs.changed(), if waits && is_syncing => self.is_unsynced = false,
                 () = ready(()), if is_due => self.propose().await,
                 _ = checks.tick(), if waits || !self.in_flight.is_empty() => self.abandon_if_deposed(),
                 _ = unloads.tick(), if self.decider.is_some() => {
@@ -414,6 +420,8 @@ impl Rounds {
             round = self.compress(round).await;
         }
 
+        self.is_unsynced = true;
+        self.syncs.mark_unchanged();
         let executed = self.consensus.propose(round).await;
         self.progress = Instant::now();
         self.in_flight.push(Box::pin(async move {
@@ -504,6 +512,53 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn requests_that_come_during_a_sync_share_one_round() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (consensus, resume) = stalled(&dir.path().join("log")).await;
+        let last_index = || consensus.wal().last().expect("an entry").index;
+        let before = last_index();
+        let rounds = Rounds::new(consensus.clone(), NodeLimits::default(), 1000);
+        let (waiting, proposals) = mpsc::unbounded_channel();
+        let running = tokio::spawn(rounds.run(proposals, Arc::default()));
+        let sequencer = sequencer_of(waiting);
+
+        // The clock stands still, so that a slow machine doesn't exceed `MAX_WAIT`.
+        tokio::time::pause();
+        let mut outcomes = Vec::new();
+        for _ in 0..10 {
+            outcomes.push(sequencer.submit(append_request()));
+            for _ in 0..20 {
+                yield_now().await;
+            }
+        }
+        tokio::time::resume();
+        resume();
+
+        for outcome in outcomes {
+            assert!(matches!(outcome.await, Outcome::Appended { .. }));
+        }
+        let n_rounds = last_index() - before;
+        assert!(n_rounds <= 2, "{n_rounds} ROUNDS");
+        running.abort();
+    }
+
+    fn sequencer_of(waiting: mpsc::UnboundedSender<Proposal>) -> Sequencer {
+        Sequencer {
+            waits: Arc::default(),
+            pauses: Arc::default(),
+            disk: Arc::default(),
+            waiting,
+            pending_bytes: Arc::default(),
+            is_busy: Arc::default(),
+        }
+    }
+
+    fn append_request() -> Arc<Request> {
+        let append = Append::new(Records::Separate(Batch::of(NewRecord::new("a record"))), None);
+        Arc::new(Request::Append { log: Default::default(), append })
+    }
+
+    #[tokio::test]
     async fn rounds_that_nobody_agrees_on_do_not_hold_up_a_rejection() {
         let dir = tempfile::tempdir().expect("a directory");
         let rounds =
@@ -513,20 +568,8 @@ mod tests {
         }
         let (waiting, proposals) = mpsc::unbounded_channel();
         let running = tokio::spawn(rounds.run(proposals, Arc::default()));
-        let sequencer = Sequencer {
-            waits: Arc::default(),
-            pauses: Arc::default(),
-            disk: Arc::default(),
-            waiting,
-            pending_bytes: Arc::default(),
-            is_busy: Arc::default(),
-        };
-        let batch = Batch::of(NewRecord::new("a record"));
-        let request = Request::Append {
-            log: Default::default(),
-            append: Append::new(Records::Separate(batch), None),
-        };
-        let decided = timeout(Duration::from_secs(10), sequencer.submit(Arc::new(request))).await;
+        let sequencer = sequencer_of(waiting);
+        let decided = timeout(Duration::from_secs(10), sequencer.submit(append_request())).await;
         assert!(matches!(decided, Ok(Outcome::NotLeader)), "{decided:?}");
         running.abort();
     }

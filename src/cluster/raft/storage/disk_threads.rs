@@ -85,6 +85,7 @@ fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {
 /// Syncs, and reports the appends as durable. Those that arrive during an fsync share the next one.
 fn sync(log: &SharedLog, appends: Vec<IOFlushed<Types>>) {
     let synced = log.waits.during(|| log.write(MemberLog::sync));
+    log.syncs.send_replace(());
     for append in appends {
         append.io_completed(synced.as_ref().map(|_| ()).map_err(|e| io::Error::other(e.clone())));
     }

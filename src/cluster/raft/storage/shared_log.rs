@@ -69,6 +69,8 @@ pub(crate) struct SharedLog {
     /// The disk operations that block all appends.
     pub(crate) waits: DiskStalls,
     pub(crate) disk_full: DiskFull,
+    /// Notifies at the end of each sync of the WAL.
+    pub(crate) syncs: Arc<watch::Sender<()>>,
     visible: Arc<watch::Sender<Visible>>,
     /// The logs that readers wait for.
     watched: Arc<Mutex<BTreeMap<LogId, watch::Sender<()>>>>,
@@ -81,11 +83,13 @@ impl SharedLog {
         let cache = Arc::default();
         let waits = DiskStalls::default();
         let disk_full = DiskFull::default();
+        let syncs = Arc::default();
         let visible = Arc::default();
         let watched = Arc::default();
         let metrics = Arc::default();
         let wal = Arc::clone(replica.wal());
-        let log = SharedLog { replica, wal, cache, waits, disk_full, visible, watched, metrics };
+        let log =
+            SharedLog { replica, wal, cache, waits, disk_full, syncs, visible, watched, metrics };
         log.publish(None);
         log
     }
