@@ -197,6 +197,22 @@ fn a_client_that_comes_back_keeps_its_range_and_its_limit() {
 }
 
 #[test]
+fn a_client_that_comes_back_has_not_used_its_limit_on_late_records() {
+    let (_dir, server) = started();
+    for time in [10, 1, 2, 11, 12, 13] {
+        server.append_lines(format!("{{\"text\":\"x\",\"timestamp\":{}}}", time * 1_000_000));
+    }
+    let path = "/v1/records?offset=@1970-01-01T00:00:10Z:1970-01-01T00:00:20Z&limit=3";
+    for (last, expected) in [("", &["0", "3", "4"][..]), ("3", &["4"]), ("4", &[])] {
+        let headers = [("Accept", EVENTS), ("Last-Event-ID", last)];
+        let text = server.send_with("GET", path, &headers, "").text();
+        let ids = Vec::from_iter(text.lines().filter_map(|line| line.strip_prefix("id: ")));
+        assert_eq!(ids, expected, "after {last}: {text}");
+    }
+    server.stop();
+}
+
+#[test]
 fn a_range_that_ends_in_the_future_continues_until_then() {
     let (_dir, server) = started();
     append(&server, "now");

@@ -142,7 +142,10 @@ impl ListQuery {
             span.until_us = None;
         }
         let (range, max_records) = match self.resume_at {
-            Some(at) => offset_lookup::resume(log, self.offset, span, limit, at).await?,
+            Some(at) => {
+                let filter = self.filter.as_ref();
+                offset_lookup::resume(log, self.offset, span, filter, limit, at).await?
+            }
             None => {
                 let range = offset_lookup::find(log, self.offset).await?;
                 (offset_lookup::narrow(log, range, span).await?, limit)

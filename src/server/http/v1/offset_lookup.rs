@@ -1,8 +1,15 @@
 //! Finds the range of offsets that the parameter `offset` describes.
 
+use std::ops::Range;
+use std::sync::Arc;
+
 use crate::log::GapList;
+use crate::records::filter::RecordFilter;
 use crate::records::time_span::TimeSpan;
-use crate::service::{LogHandle, LogInfo, Offset, ServiceError, end_at_time, end_of_search};
+use crate::service::{
+    LogHandle, LogInfo, Offset, SEARCH_STEP_BYTES, ScanLimits, ServiceError, end_at_time,
+    end_of_search, search,
+};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, resolve};
 use crate::text::time::now_us;
@@ -60,6 +67,7 @@ pub(super) async fn resume(
     log: &LogHandle,
     spec: OffsetSpec,
     span: TimeSpan,
+    filter: Option<&Arc<RecordFilter>>,
     limit: u64,
     at: Offset,
 ) -> Result<(ReadRange, u64), ServiceError> {
@@ -72,9 +80,42 @@ pub(super) async fn resume(
         _ => find(log, spec).await?,
     };
     let range = narrow(log, range, TimeSpan { since_us: None, ..span }).await?;
-    let limit = limit.saturating_sub(at.0.saturating_sub(range.from.0));
+    let n_sent = match filter {
+        Some(filter) if limit < u64::MAX => {
+            count_matches(log, range.from..at, filter, limit).await?
+        }
+        _ => at.0.saturating_sub(range.from.0),
+    };
+    let limit = limit.saturating_sub(n_sent);
     if limit > 0 && range.to.is_none_or(|to| at < to) {
         find(log, OffsetSpec::From(at.0)).await?;
     }
     Ok((ReadRange { from: at, to: range.to }, limit))
+}
+
+/// Counts the matches at `offsets`, but stops once there are `limit`. Records that retention has removed all count.
+async fn count_matches(
+    log: &LogHandle,
+    offsets: Range<Offset>,
+    filter: &Arc<RecordFilter>,
+    limit: u64,
+) -> Result<u64, ServiceError> {
+    let end = offsets.end.min(log.info().next);
+    let mut next = log.info().lowest.min(end).max(offsets.start);
+    let mut n_matches = next.since(offsets.start);
+    while next < end && n_matches < limit {
+        let limits = ScanLimits {
+            end: Some(end),
+            max_records: usize::try_from(limit - n_matches).unwrap_or(usize::MAX),
+            max_bytes: SEARCH_STEP_BYTES,
+            skips_corrupt: true,
+        };
+        let chunk = search(log, next, limits, Some(filter)).await?;
+        if chunk.next <= next {
+            break;
+        }
+        n_matches += chunk.records.len() as u64;
+        next = chunk.next;
+    }
+    Ok(n_matches)
 }
