@@ -22,7 +22,7 @@ pub(in crate::log) struct NumberedRecord {
 
 impl NumberedRecord {
     /// Keeps the first record with the highest number.
-    #[inline]
+    #[inline(always)]
     pub(super) fn note_highest(highest: &mut Option<NumberedRecord>, record: &RecordRef<'_>) {
         let number = record.transaction();
         if number > highest.map_or(0, |highest| highest.number) {

@@ -20,7 +20,7 @@ use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{Entry, EntryReader, SparseIndex};
 use crate::log::single::opening::damage::MAX_LISTED;
 use crate::log::single::opening::examine::{OtherWriter, examine_fully};
-use crate::log::single::opening::recovery_scan::Intact;
+use crate::log::single::opening::recovery_scan::IntactVisitor;
 use crate::log::single::opening::segment_state::{SegmentReport, State};
 
 /// Progress is reported after about this many bytes.
@@ -64,22 +64,9 @@ pub(in crate::log) fn check_segment(
     other_writer: OtherWriter,
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<SegmentCheck, LogError> {
-    let mut checker = Checker::new(dir, files)?;
-    let mut n_unreported = 0;
-    let examined = examine_fully(dir, files, other_writer, &mut |intact| {
-        match intact {
-            Intact::Record(record) => {
-                checker.record(record);
-                n_unreported += record.frame_bytes;
-            }
-            Intact::Between { offsets, position } => checker.records_between(offsets, position),
-        }
-        if n_unreported >= PROGRESS_BYTES {
-            progress(n_unreported);
-            n_unreported = 0;
-        }
-    })?;
-    progress(n_unreported);
+    let mut checker = Checker::new(dir, files, progress)?;
+    let examined = examine_fully(dir, files, other_writer, &mut checker)?;
+    checker.report_progress();
     if let Some(error) = checker.index_error.take() {
         return Err(LogError::io("read", &dir.index_path(files.base), error));
     }
@@ -87,8 +74,11 @@ pub(in crate::log) fn check_segment(
 }
 
 /// Compares each record with the one before it, and with its index entry.
-struct Checker {
+struct Checker<'a> {
     segment: Offset,
+    progress: &'a (dyn Fn(u64) + Sync),
+    /// How many of the counted bytes `progress` has been told of.
+    n_reported: u64,
     entries: Option<EntryReader>,
     index_name: String,
     store_name: String,
@@ -123,13 +113,52 @@ struct PreviousRecord {
     is_tombstone: bool,
 }
 
-impl Checker {
-    fn new(dir: &LogDir, files: SegmentFiles) -> Result<Checker, LogError> {
+impl IntactVisitor for Checker<'_> {
+    #[inline(always)]
+    fn record(&mut self, record: &RecordRef<'_>) {
+        self.counts.n_records += 1;
+        self.counts.n_bytes += record.frame_bytes;
+        self.counts.n_unchecksummed += u64::from(record.checksum.is_none());
+        self.counts.n_lost += u64::from(record.record_type == TYPE_LOST);
+        // A call gets a copy of the record, so that its fields can otherwise stay in registers.
+        if let Some(entries) = &mut self.raft_entries {
+            entries.record(&{ *record });
+        }
+        NumberedRecord::note_highest(&mut self.highest_numbered, record);
+        self.check_time(record);
+        self.check_unsynced(record);
+        self.check_entry(RecordPosition { offset: record.offset, position: record.position });
+        self.previous = Some(PreviousRecord {
+            offset: record.offset,
+            unsynced: record.unsynced,
+            is_tombstone: record.record_type == TYPE_LOST,
+        });
+        if self.counts.n_bytes - self.n_reported >= PROGRESS_BYTES {
+            self.report_progress();
+        }
+    }
+
+    fn records_between(&mut self, offsets: Range<Offset>, position: Position) {
+        self.counts.n_records += offsets.end.since(offsets.start);
+        for offset in offsets.start.0..offsets.end.0 {
+            self.check_entry(RecordPosition { offset: Offset(offset), position });
+        }
+    }
+}
+
+impl<'a> Checker<'a> {
+    fn new(
+        dir: &LogDir,
+        files: SegmentFiles,
+        progress: &'a (dyn Fn(u64) + Sync),
+    ) -> Result<Checker<'a>, LogError> {
         let index_path = dir.index_path(files.base);
         let index =
             files.has_index.then(|| dir.open_file(&index_path, Access::Read)).transpose()?;
         Ok(Checker {
             segment: files.base,
+            progress,
+            n_reported: 0,
             entries: index.map(EntryReader::new),
             index_name: index_path.display().to_string(),
             store_name: dir.store_path(files.base).display().to_string(),
@@ -147,31 +176,10 @@ impl Checker {
         })
     }
 
-    #[inline(always)]
-    fn record(&mut self, record: &RecordRef<'_>) {
-        self.counts.n_records += 1;
-        self.counts.n_bytes += record.frame_bytes;
-        self.counts.n_unchecksummed += u64::from(record.checksum.is_none());
-        self.counts.n_lost += u64::from(record.record_type == TYPE_LOST);
-        if let Some(entries) = &mut self.raft_entries {
-            entries.record(record);
-        }
-        NumberedRecord::note_highest(&mut self.highest_numbered, record);
-        self.check_time(record);
-        self.check_unsynced(record);
-        self.check_entry(RecordPosition { offset: record.offset, position: record.position });
-        self.previous = Some(PreviousRecord {
-            offset: record.offset,
-            unsynced: record.unsynced,
-            is_tombstone: record.record_type == TYPE_LOST,
-        });
-    }
-
-    fn records_between(&mut self, offsets: Range<Offset>, position: Position) {
-        self.counts.n_records += offsets.end.since(offsets.start);
-        for offset in offsets.start.0..offsets.end.0 {
-            self.check_entry(RecordPosition { offset: Offset(offset), position });
-        }
+    #[cold]
+    fn report_progress(&mut self) {
+        (self.progress)(self.counts.n_bytes - self.n_reported);
+        self.n_reported = self.counts.n_bytes;
     }
 
     #[inline(always)]
@@ -180,7 +188,7 @@ impl Checker {
         if let Some(previous) = self.last_timestamp_us.filter(|previous| time < *previous) {
             self.add_store_finding(
                 FindingKind::TimeWentBack,
-                record,
+                RecordPosition { offset: record.offset, position: record.position },
                 format_args!("timestamp {time} is before that of the record before it, {previous}"),
             );
         }
@@ -203,7 +211,7 @@ impl Checker {
             let unsynced = record.unsynced;
             self.add_store_finding(
                 FindingKind::ImpossibleBatch,
-                record,
+                RecordPosition { offset: record.offset, position: record.position },
                 format_args!(
                     "the record counts {unsynced} unsynced records before it, but there can be at most {most}"
                 ),
@@ -215,7 +223,7 @@ impl Checker {
     fn add_store_finding(
         &mut self,
         kind: FindingKind,
-        record: &RecordRef<'_>,
+        record: RecordPosition,
         what: Arguments<'_>,
     ) {
         let message = format!("{what}, in {}", self.store_name);

@@ -81,7 +81,7 @@ pub(in crate::log) struct Sieve<'a> {
 }
 
 impl<'a> Sieve<'a> {
-    #[inline]
+    #[inline(always)]
     pub(in crate::log) fn new(selector: Option<&'a dyn Selector>) -> Sieve<'a> {
         let has_literals = selector.is_some_and(|it| it.literal_part().is_some());
         let n_adjacent_hits = if has_literals { 0 } else { MAX_ADJACENT_HITS };

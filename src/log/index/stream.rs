@@ -62,7 +62,7 @@ impl EntryReader {
     }
 
     /// Entry `relative`; `None` past the end of the file.
-    #[inline]
+    #[inline(always)]
     pub(in crate::log) fn entry(&mut self, relative: u64) -> io::Result<Option<Entry>> {
         let first = relative - relative % Self::BLOCK_ENTRIES;
         if first != self.first {

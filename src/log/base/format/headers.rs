@@ -66,7 +66,7 @@ impl<'a> Headers<'a> {
 
     /// [`Headers::as_encoded`], split into header fields and fields of the batch.
     #[inline(never)]
-    pub(in crate::log) fn split_encoded(&self) -> (&'a [u8], &'a [u8]) {
+    pub(in crate::log) fn split_encoded(self) -> (&'a [u8], &'a [u8]) {
         let mut fields = Fields { rest: self.encoded };
         while fields.take_tag(TAG_HEADER) && fields.bytes().is_ok() {}
         self.encoded.split_at(self.encoded.len() - fields.rest.len())

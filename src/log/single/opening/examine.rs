@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::damage::{Damage, DamagedRange};
 use super::examine_pack::{examine_blocks, examine_checksums, examine_head};
-use super::recovery_scan::{Intact, RecoveryScan};
+use super::recovery_scan::{IntactVisitor, RecoveryScan};
 use super::segment_state::{Files, LastRecord, SegmentReport, State};
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::{Access, StorageFile};
@@ -61,21 +61,16 @@ pub(in crate::log) fn examine(
     let start = walk_start(&report, &files).map_err(failed)?;
     let walk = RecoveryScan::new(dir, &report, &files, start).map_err(failed)?;
     let store_len = report.store_len;
-    let on_intact = &mut |intact: Intact<'_>| {
-        if let Intact::Record(record) = intact {
-            on_progress(record.position.0, store_len);
-        }
-    };
-    walk.run(&mut report, on_intact).map_err(failed)?;
+    walk.run(&mut report, &mut |at: Position| on_progress(at.0, store_len)).map_err(failed)?;
     Ok(report)
 }
 
-/// Like [`examine`], but always reads every frame, and calls `on_intact` for the intact records.
+/// Like [`examine`], but always reads every frame, and gives `visitor` the intact records.
 pub(in crate::log) fn examine_fully(
     dir: &LogDir,
     files: SegmentFiles,
     other_writer: OtherWriter,
-    on_intact: &mut dyn FnMut(Intact<'_>),
+    visitor: &mut impl IntactVisitor,
 ) -> Result<SegmentReport, LogError> {
     let (mut report, files) = match open_segment(dir, files)? {
         OpenSegment::Whole(report, files) => (report, files),
@@ -86,7 +81,7 @@ pub(in crate::log) fn examine_fully(
 
     if let Some(pack) = Pack::open(&files.store, report.base()).map_err(failed)? {
         examine_head(&mut report, &pack);
-        examine_blocks(&mut report, &pack, &store_path, &mut |it| on_intact(Intact::Record(it)))
+        examine_blocks(&mut report, &pack, &store_path, &mut |it| visitor.record(it))
             .map_err(failed)?;
         return Ok(report);
     }
@@ -101,7 +96,7 @@ pub(in crate::log) fn examine_fully(
     if is_live || is_clean {
         walk.expect(report.extent);
     }
-    walk.run(&mut report, on_intact).map_err(failed)?;
+    walk.run(&mut report, visitor).map_err(failed)?;
 
     if let State::Unclean { .. } = report.state {
         match (is_clean, is_live) {
@@ -157,7 +152,7 @@ pub(in crate::log) fn examine_known(
     if depth == CheckDepth::Checksums {
         walk.skip_intact_frames(on_progress);
     }
-    walk.run(&mut report, &mut |_| on_progress())?;
+    walk.run(&mut report, &mut |_: Position| on_progress())?;
     Ok(report)
 }
 

@@ -18,16 +18,22 @@ use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{Entry, Index, SparseIndex};
 use crate::log::segment::{SegmentExtent, corruption};
 
-/// Records that a scan has found intact.
-pub(in crate::log) enum Intact<'a> {
-    Record(&'a RecordRef<'a>),
+/// Gets the records that a scan has found intact.
+pub(in crate::log) trait IntactVisitor {
+    fn record(&mut self, record: &RecordRef<'_>);
+
     /// The records between the first and the last one of an uncompressed batch, whose frame is at `position`. The scan
     /// doesn't build them, because only their index entries are left to check: they have the Raft entry and the
     /// transaction of the first record, and their timestamps never decrease.
-    Between {
-        offsets: Range<Offset>,
-        position: Position,
-    },
+    fn records_between(&mut self, _offsets: Range<Offset>, _position: Position) {}
+}
+
+/// A function gets only the position of each record, to report progress.
+impl<F: FnMut(Position)> IntactVisitor for F {
+    #[inline(always)]
+    fn record(&mut self, record: &RecordRef<'_>) {
+        self(record.position);
+    }
 }
 
 /// The start of a batch, to which a segment is truncated if the batch has no end.
@@ -130,6 +136,8 @@ impl RecoveryScan {
         self.claimed = self.base.plus(extent.n_records);
         self.claims_all = true;
         self.end = extent.end;
+        // The frames' lengths only serve to write a new index, which a segment with a known extent doesn't get.
+        self.intact.lengths = FrameLengths::unknown(self.intact.lengths.start());
     }
 
     /// Checks the expected frames up to the first one that can't be read, without decompressing stored batches.
@@ -141,24 +149,24 @@ impl RecoveryScan {
         }
     }
 
-    /// Reads to the end, calls `on_intact` for the intact records, and stores the result in `report`.
+    /// Reads to the end, gives `visitor` the intact records, and stores the result in `report`.
     pub(in crate::log) fn run(
         mut self,
         report: &mut SegmentReport,
-        on_intact: &mut dyn FnMut(Intact<'_>),
+        visitor: &mut impl IntactVisitor,
     ) -> io::Result<()> {
         loop {
-            if self.take_uncompressed_batch(on_intact)? {
+            if self.take_uncompressed_batch(visitor)? {
                 continue;
             }
 
             let here = self.here();
             match self.cursor.next(self.end) {
                 Ok(record) => {
-                    on_intact(Intact::Record(&record));
+                    visitor.record(&record);
                     self.intact.note(&record);
                     self.intact.lengths.note(self.cursor.position() - here.position.0);
-                    self.take_run(on_intact);
+                    self.take_run(visitor);
                 }
                 Err(FrameError::Io(error)) => return Err(error),
                 Err(FrameError::Corrupt(reason)) => {
@@ -191,21 +199,18 @@ impl RecoveryScan {
     }
 
     /// Returns `false` unless the next frame is an intact uncompressed batch.
-    fn take_uncompressed_batch(
-        &mut self,
-        on_intact: &mut dyn FnMut(Intact<'_>),
-    ) -> io::Result<bool> {
+    fn take_uncompressed_batch(&mut self, visitor: &mut impl IntactVisitor) -> io::Result<bool> {
         let take = |first: &RecordRef<'_>, last: &RecordRef<'_>| {
             if first.offset < last.offset {
-                on_intact(Intact::Record(first));
+                visitor.record(first);
                 let offsets = first.offset.next()..last.offset;
-                on_intact(Intact::Between { offsets, position: first.position });
+                visitor.records_between(offsets, first.position);
                 self.intact.note(first);
                 for _ in first.offset.0..last.offset.0 {
                     self.intact.lengths.note(0);
                 }
             }
-            on_intact(Intact::Record(last));
+            visitor.record(last);
             self.intact.note(last);
             self.intact.lengths.note(last.frame_bytes);
         };
@@ -217,15 +222,20 @@ impl RecoveryScan {
         }
     }
 
-    fn take_run(&mut self, on_intact: &mut dyn FnMut(Intact<'_>)) {
-        let take = |record: &RecordRef<'_>| {
-            on_intact(Intact::Record(record));
-            self.intact.note(record);
-            self.intact.lengths.note(record.frame_bytes);
-            true
-        };
+    #[inline(never)]
+    fn take_run(&mut self, visitor: &mut impl IntactVisitor) {
         let request = RunRequest { until: Offset(u64::MAX), end: self.end, selector: None };
-        self.cursor.take_run(request, |_| true, take);
+        self.cursor.take_run(
+            request,
+            |_| true,
+            #[inline(always)]
+            |record| {
+                visitor.record(record);
+                self.intact.note(record);
+                self.intact.lengths.note(record.frame_bytes);
+                true
+            },
+        );
     }
 
     fn here(&self) -> RecordPosition {

@@ -126,7 +126,7 @@ pub(in crate::log) struct LastRecord {
 }
 
 impl LastRecord {
-    #[inline]
+    #[inline(always)]
     pub(in crate::log) fn of(record: &RecordRef<'_>) -> Self {
         LastRecord {
             timestamp_us: record.timestamp_us.unwrap_or(0),

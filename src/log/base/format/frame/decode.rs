@@ -27,7 +27,11 @@ impl RecordRef<'_> {
     }
 
     /// The producer of the batch that begins with this record, if it has one.
+    #[inline]
     pub(crate) fn producer(&self) -> Option<crate::log::base::format::producer::ProducerStamp> {
+        if let [] | [TAG_MORE, 1] = self.headers.as_encoded() {
+            return None;
+        }
         let mut fields = Fields { rest: self.headers.split_encoded().1 };
         for tag in [TAG_MORE, TAG_RAFT_INDEX] {
             if fields.take_tag(tag) {
@@ -40,7 +44,7 @@ impl RecordRef<'_> {
     }
 
     /// The number that the record's transaction has in its log; 0 if it belongs to none.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn transaction(&self) -> u64 {
         if let [] | [TAG_MORE, 1] = self.headers.as_encoded() {
             return 0;

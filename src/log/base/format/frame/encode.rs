@@ -69,6 +69,7 @@ pub(in crate::log) fn encode_into(out: &mut [u8], record: &NewRecord<'_>, stamp:
 }
 
 /// Like [`encode_into`], for a record that was decoded from a frame: its headers stay encoded.
+#[inline(always)]
 pub(in crate::log) fn encode_again(out: &mut [u8], record: &RecordRef<'_>, stamp: &Stamp) -> usize {
     let mut end = put_start(out, record.value, record.record_type, stamp);
     if let Some(key) = record.key {
@@ -76,9 +77,12 @@ pub(in crate::log) fn encode_again(out: &mut [u8], record: &RecordRef<'_>, stamp
         fields.bytes(TAG_KEY, key);
         end += fields.len();
     }
-    let (headers, _) = record.headers.split_encoded();
-    out[end..][..headers.len()].copy_from_slice(headers);
-    put_end(out, end + headers.len(), stamp)
+    if !record.headers.is_empty() {
+        let (headers, _) = record.headers.split_encoded();
+        out[end..][..headers.len()].copy_from_slice(headers);
+        end += headers.len();
+    }
+    put_end(out, end, stamp)
 }
 
 /// Like [`encode_into`], with the [rest](super::rest_of) of another frame. That has the key, the headers and the fields
