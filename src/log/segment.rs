@@ -62,7 +62,7 @@ use self::own_store::FirstFrameCell;
 use crate::log::base::format::frame;
 use crate::log::base::format::pack::PackHead;
 use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::MIN_UNCOMPRESSED_BATCH_BYTES;
+use crate::log::base::format::stored_batch::sections::SECTION_BYTES;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::read_full;
 use crate::log::base::system::threading::AtomicU64;
@@ -231,8 +231,9 @@ impl Segment {
     ) -> Result<Option<T>, LogError> {
         let Some(Range { start, end }) = self.frame_range(files, offset) else { return Ok(None) };
         let n_bytes = end - start;
-        // For the last record of a stored batch, the index gives the range of the whole batch.
-        let ends_batch = n_bytes > MIN_UNCOMPRESSED_BATCH_BYTES as u64
+        // For the last record of a stored batch, the index gives the range of the whole batch. A cursor reads only one
+        // section of it.
+        let ends_batch = n_bytes > SECTION_BYTES as u64
             && offset > self.base
             && files.index.exact(offset.since(self.base) - 1) == Some(Position(start));
         if n_bytes > MAX_DIRECT_BYTES || ends_batch {

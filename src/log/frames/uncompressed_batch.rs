@@ -9,10 +9,9 @@ use super::selection::{Selector, Sieve};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::format::stored_batch::outline::{MAX_HEAD_BYTES, Outline};
 use crate::log::base::format::stored_batch::record_check::RecordCheck;
+use crate::log::base::format::stored_batch::sections::SECTION_BYTES;
 use crate::log::base::format::stored_batch::uncompressed_records::UncompressedRecords;
-use crate::log::base::format::stored_batch::{
-    MIN_UNCOMPRESSED_BATCH_BYTES, MISMATCH, Place, StoredBatch,
-};
+use crate::log::base::format::stored_batch::{MISMATCH, PLAIN_BYTES, Place, StoredBatch};
 use crate::log::base::types::Offset;
 
 /// An uncompressed batch whose outline is intact, and a reader's place in it.
@@ -51,7 +50,7 @@ impl UncompressedBatch {
         end: u64,
     ) -> Result<Option<UncompressedBatch>, FrameError> {
         let available = end.saturating_sub(position);
-        if available < MIN_UNCOMPRESSED_BATCH_BYTES as u64 {
+        if available < PLAIN_BYTES.start as u64 {
             return Ok(None);
         }
         let mut head = [0; MAX_HEAD_BYTES];
@@ -59,6 +58,10 @@ impl UncompressedBatch {
         let Some(tail) = Outline::tail_of(&head).filter(|tail| tail.end <= available) else {
             return Ok(None);
         };
+        // One call reads all of a short frame. It may turn out to be a record, whose check includes the next byte.
+        if tail.start <= SECTION_BYTES as u64 {
+            reader.view(position, (tail.end + 1).min(available) as usize, end)?;
+        }
         let bytes = reader.read_apart(position + tail.start, (tail.end - tail.start) as usize)?;
         Ok(Outline::decode(&head, &bytes).map(|outline| UncompressedBatch {
             outline,

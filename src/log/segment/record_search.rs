@@ -11,6 +11,9 @@ use crate::log::frames::uncompressed_batch::UncompressedBatch;
 use crate::log::index::Index;
 use crate::log::segment::open_files::OpenFiles;
 
+/// If a store has no more than this after a record, all of it is read at once. One more call would cost as much.
+const SHORT_REST_BYTES: u64 = 16 << 10;
+
 /// The result of a search for a record.
 struct Located {
     cursor: FrameCursor,
@@ -42,6 +45,13 @@ impl Segment {
     /// Whether the index file has an entry for each record, as far as opening the log could tell.
     pub(in crate::log) fn relies_on_index(&self) -> bool {
         !matches!(self.lookup, Lookup::Sparse(_))
+    }
+
+    /// Whether the frames from `offset` on take only one short read, to judge by the average size of a record.
+    pub(in crate::log) fn has_short_rest(&self, offset: Offset) -> bool {
+        let SegmentExtent { n_records, end } = self.extent();
+        let n_left = n_records.saturating_sub(offset.since(self.base));
+        self.pack.is_none() && n_left.saturating_mul(end / n_records.max(1)) <= SHORT_REST_BYTES
     }
 
     fn locate(&self, files: &OpenFiles, offset: Offset) -> Result<Located, LogError> {
@@ -79,6 +89,11 @@ impl Segment {
         let mut n_back = 0;
         while n_back <= relative {
             for at in self.known_positions(&files.index, relative - n_back).into_iter().flatten() {
+                let rest_bytes = extent.end.saturating_sub(at.position.0);
+                if rest_bytes <= SHORT_REST_BYTES {
+                    reader.set_block_bytes(rest_bytes as usize);
+                }
+
                 if let Some(mut uncompressed) =
                     UncompressedBatch::read(&mut reader, at.position.0, extent.end)
                     && (uncompressed.batch().offset..uncompressed.batch().end())

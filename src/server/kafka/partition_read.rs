@@ -155,7 +155,8 @@ fn write_in_place(
     rule: StoredBatchRule,
     writer: &mut BatchWriter,
 ) -> Option<usize> {
-    loop {
+    // A consumer that keeps up has only a few new records. Looking for a run among them would double its reads.
+    while !scan.has_short_rest() {
         let (next, end) = writer.push_run(&mut scan.batch_run()?, |batch| rule.allows(batch));
         if let Some(next) = next {
             scan.skip_to(next);
@@ -170,6 +171,7 @@ fn write_in_place(
             }
         }
     }
+    None
 }
 
 /// Writes as many records as fit. Returns the offset at which to continue, and the size of the record or stored batch

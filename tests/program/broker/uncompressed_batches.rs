@@ -66,6 +66,11 @@ fn every_reader_gets_the_same_records_as_without_small_batches() {
     compare_readers(120);
 }
 
+#[test]
+fn every_reader_gets_the_same_records_as_without_the_batches_of_keyed_producers() {
+    compare_readers(14);
+}
+
 /// Reads batches of `n_records` in every way, from a server that stores them whole, and from one that gets them in
 /// pieces which are too small for that.
 fn compare_readers(n_records: usize) {
@@ -74,7 +79,7 @@ fn compare_readers(n_records: usize) {
         broker.connect().create_topic(TOPIC, 1, &[]).expect("created");
         let sent = batches(1, n_records);
         for records in [&sent[0][..], &sent[1][..], &sent[2][..3], &sent[3][..]] {
-            for piece in records.chunks(if is_whole { n_records } else { 30 }) {
+            for piece in records.chunks(if is_whole { n_records } else { 3 }) {
                 send(&broker, &Batch::of(piece));
             }
         }
@@ -119,6 +124,31 @@ fn compare_readers(n_records: usize) {
     }
 }
 
+/// One of the kernel's counts of the server's reads.
+fn io_count(broker: &Broker, name: &str) -> usize {
+    let io = fs::read_to_string(format!("/proc/{}/io", broker.0.process_id(0))).expect("read");
+    let count = io.lines().find_map(|line| line.strip_prefix(name)).expect("a count");
+    count.parse().expect("a number")
+}
+
+#[test]
+fn a_consumer_that_keeps_up_costs_three_reads() {
+    let broker = start(&[]);
+    send(&broker, &large_batch());
+    let mut consumer = Fetcher::new(broker.address(), "");
+    for n_records in [1, 3, 14] {
+        let fetch = |_| {
+            let offset = send(&broker, &Batch::of(&compressible(n_records)));
+            let before = io_count(&broker, "syscr: ");
+            assert_eq!(consumer.fetch(offset).expect("records").len(), 1);
+            io_count(&broker, "syscr: ") - before
+        };
+        // Background work may read at the same time, but hardly in each round.
+        let n_reads = (0..8).map(fetch).min().expect("a round");
+        assert!(n_reads <= 3, "{n_reads} reads for {n_records} records");
+    }
+}
+
 #[test]
 fn a_fetch_reads_a_batch_only_once_although_a_single_record_follows() {
     let broker = start(&[]);
@@ -126,11 +156,7 @@ fn a_fetch_reads_a_batch_only_once_although_a_single_record_follows() {
     // The batch is read straight into the response, and the scan goes on with the single record.
     let offset = send(&broker, &batch);
     send(&broker, &Batch::of(&compressible(1)));
-    let read_bytes = || {
-        let io = fs::read_to_string(format!("/proc/{}/io", broker.0.process_id(0))).expect("read");
-        let count = io.lines().find_map(|line| line.strip_prefix("rchar: ")).expect("a count");
-        count.parse::<usize>().expect("a number")
-    };
+    let read_bytes = || io_count(&broker, "rchar: ");
     let mut consumer = Fetcher::new(broker.address(), "");
     let fetch = |_| {
         let before = read_bytes();
@@ -150,7 +176,7 @@ fn a_response_has_nothing_of_the_earlier_one_whose_buffer_it_reuses() {
     // Only large buffers are reused, and only if the batches nearly fill them. The tiny batches are stored as single
     // records, of which the last fetches build batches in the same buffer.
     let large = [5 * N_RECORDS, 9 * N_RECORDS / 2, 5 * N_RECORDS];
-    for n_records in large.into_iter().chain([N_RECORDS / 26; 156]) {
+    for n_records in large.into_iter().chain([3; 2 * N_RECORDS]) {
         send(&broker, &Batch::of(rest.split_off(..n_records).expect("records")));
     }
     let mut consumer = Fetcher::new(broker.address(), "");
@@ -263,7 +289,7 @@ fn a_batch_with_few_records_is_stored_as_it_came_from_64_kib_on() {
     let broker = start(&[]);
     let batch_of = |value_bytes| {
         let last = Record { timestamp: 1, ..Record::of(&vec![b'v'; value_bytes]) };
-        Batch::of(&[compressible(20), vec![last]].concat())
+        Batch::of(&[compressible(2), vec![last]].concat())
     };
     let value_bytes = 65_535 - (batch_of(60_000).records.len() - 60_000);
     send(&broker, &batch_of(value_bytes));
@@ -275,9 +301,14 @@ fn a_batch_with_few_records_is_stored_as_it_came_from_64_kib_on() {
 #[test]
 fn a_batch_with_few_bytes_or_few_records_is_stored_record_by_record() {
     let broker = start(&[]);
-    send(&broker, &Batch::of(&compressible(10)));
-    send(&broker, &Batch::of(&[Record { timestamp: 1, ..Record::of(&[b'v'; 20_000]) }]));
+    let batch_of = |n_records, value_bytes| {
+        Batch::of(&vec![Record { timestamp: 1, ..Record::of(&vec![b'v'; value_bytes]) }; n_records])
+    };
+    send(&broker, &batch_of(10, 40));
+    send(&broker, &batch_of(3, 20_000));
     assert!(!has_stored_batches(&broker.0.log_dir(0)));
+    send(&broker, &batch_of(4, 120));
+    assert!(has_stored_batches(&broker.0.log_dir(0)));
 }
 
 #[test]
@@ -353,7 +384,7 @@ fn sizes_in(dir: &Path) -> (u64, u64) {
 #[test]
 fn a_copy_counts_no_more_than_its_source_and_takes_about_its_space() {
     for (value_bytes, n_records) in
-        [(10, 4000), (100, 700), (1000, 70), (10, 900), (100, 145), (500, 32)]
+        [(10, 4000), (100, 700), (1000, 70), (10, 900), (100, 145), (500, 32), (200, 14)]
     {
         let broker = Broker::start();
         broker.connect().create_topic(TOPIC, 1, &[]).expect("created");

@@ -47,12 +47,7 @@ pub(in crate::log) const CHECKSUM_FIELD_BYTES: usize = 5;
 const MAX_OVERHEAD_BYTES: usize = 192;
 
 /// A smaller batch gains nothing, and a larger one would make a single read slow and a flipped bit expensive.
-const PLAIN_BYTES: Range<usize> = 512..(1 << 20) + 1;
-
-/// The fewest bytes of records for which a server writes an uncompressed batch, and a reader reads one in place. It is
-/// half of Java's default batch, since each batch costs a reader some work of its own. The format allows smaller ones,
-/// so this can change without a new mark. `benches/kafka --batch-bytes` shows what a size gains and costs.
-pub(crate) const MIN_UNCOMPRESSED_BATCH_BYTES: usize = 8 << 10;
+pub(in crate::log) const PLAIN_BYTES: Range<usize> = 512..(1 << 20) + 1;
 
 /// The fewest bytes of records in an uncompressed batch that version 0.1.6 can read.
 const MIN_LARGE_BATCH_BYTES: usize = 64 << 10;

@@ -4,12 +4,15 @@
 //! Recovery, `verify` and `repair` accept or reject a frame as a whole, and so do copies.
 
 use super::run::RunRequest;
-use super::{FrameCursor, RecordPosition};
+use super::{FrameCursor, RecordPosition, first_frame};
 use crate::log::base::format::frame;
 use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::stored_batch::uncompressed_records::UncompressedRecords;
+use crate::log::base::format::stored_batch::{Place, StoredBatch, StoredFrame};
 use crate::log::base::types::{Offset, Position};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_reader::FrameReader;
+use crate::log::frames::selection::Sieve;
 use crate::log::frames::uncompressed_batch::UncompressedBatch;
 
 impl FrameCursor {
@@ -175,5 +178,64 @@ impl FrameCursor {
         );
         self.advance_in_batch(from.plus(end.n_records - start.n_records));
         (end.position - start.position) as u64
+    }
+
+    /// [`FrameCursor::take_run`] for the next uncompressed batches, as far as they are whole in the buffer and `admits`
+    /// accepts them. A small batch thus costs little more than its records. Returns the last batch in which the cursor
+    /// has moved past a record.
+    #[inline(never)]
+    pub(in crate::log) fn take_batches(
+        &mut self,
+        RunRequest { until, end, selector }: RunRequest<'_>,
+        admits: impl Fn(&StoredBatch) -> bool,
+        mut take: impl FnMut(&RecordRef<'_>) -> bool,
+    ) -> Option<StoredFrame<'_>> {
+        if !self.checksummed || self.current_batch().is_some() {
+            return None;
+        }
+
+        let FrameCursor { base: segment, position: first, .. } = *self;
+        let frames = self.reader.window.intact_from(first);
+        let frames = &frames[..end.saturating_sub(first).min(frames.len() as u64) as usize];
+        let mut sieve = Sieve::new(selector);
+        let mut last = None;
+
+        while let Some(bytes) = first_frame(&frames[(self.position - first) as usize..])
+            && let Some(stored) = StoredFrame::decode_verified(bytes)
+            && let batch = &stored.batch
+            && batch.summary.codec.is_none()
+            && batch.offset == self.expected
+            && batch.end() <= until
+            && admits(batch)
+        {
+            let position = Position(self.position);
+            let start = stored.records_in(frames).start;
+            let mut records = UncompressedRecords::new(batch, stored.compressed, Place::default());
+            let mut next = Place::default();
+            while next.n_records < batch.summary.n_records
+                && let Ok((record, end)) = records.next_in_place()
+                && let record = (RecordRef { segment, position, ..record })
+                && (!sieve.selects(&record, frames, start + next.position..start + end)
+                    || take(&record))
+            {
+                next = records.place();
+            }
+
+            if next.n_records > 0 {
+                last = Some(self.position);
+            }
+            if next.n_records < batch.summary.n_records {
+                let StoredFrame { batch, .. } = stored;
+                let n_bytes = bytes.len() as u64;
+                if next.n_records > 0 && self.enter(batch, n_bytes).is_ok() {
+                    self.advance_in_batch(batch.offset.plus(next.n_records));
+                }
+                break;
+            }
+            self.position += bytes.len() as u64;
+            self.expected = batch.end();
+            self.timestamp_us = batch.last_timestamp_us();
+        }
+        first_frame(self.reader.held(last?)).and_then(StoredFrame::decode_verified)
     }
 }

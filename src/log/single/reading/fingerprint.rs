@@ -1,8 +1,10 @@
 //! The fingerprint of a record that was read. When a reader opens files again, it shows whether the
 //! directory still holds the same log.
 
-use crate::log::base::format::checksum;
 use crate::log::base::format::record::{RecordRef, TYPE_LOST};
+use crate::log::base::format::stored_batch::uncompressed_records::UncompressedRecords;
+use crate::log::base::format::stored_batch::{Place, StoredFrame};
+use crate::log::base::format::{checksum, frame};
 use crate::log::base::types::{LogError, Offset};
 use crate::log::segment::Segment;
 use crate::log::segment::segment_list::SegmentList;
@@ -27,6 +29,15 @@ impl Fingerprint {
             frame_bytes: record.frame_bytes,
             checksum: record.checksum.unwrap_or_else(|| checksum::of(record.value)),
         }
+    }
+
+    /// The fingerprint of the first record in an uncompressed batch. A log has either all of a batch or none of it.
+    pub(super) fn of_uncompressed(stored: &StoredFrame<'_>) -> Option<Fingerprint> {
+        let mut records =
+            UncompressedRecords::new(&stored.batch, stored.compressed, Place::default());
+        let mut bytes = Vec::new();
+        records.expand_next(&mut bytes).ok()?;
+        Some(Fingerprint::of(&frame::decode_with(&bytes, true).ok()?))
     }
 
     /// The fingerprint of the record at `offset`. `None` if the record was removed, is damaged or was discarded: all of

@@ -67,6 +67,11 @@ impl View {
         })
     }
 
+    /// Whether a reader gets the record at `offset`. `number` is that of its transaction, or 0.
+    pub(super) fn shows(&self, offset: Offset, number: u64) -> bool {
+        number == 0 || matches!(self.read_action(offset, number), Ok(ReadAction::Show))
+    }
+
     /// Lowers the stable offset to an undecided record.
     pub(super) fn stop_at(&self, offset: Offset, number: u64) {
         self.visibility().stop_at(offset, number);

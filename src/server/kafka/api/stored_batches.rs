@@ -2,15 +2,14 @@
 //! readers can't tell the difference.
 //!
 //! A compressed batch is stored that way if its topic has its codec or follows its producers, and fetches may be
-//! compressed. An uncompressed one is stored that way if it has enough bytes and records, and its topic has no
-//! codec and isn't compacted.
+//! compressed. An uncompressed one is stored that way if it has enough records, and its topic has no codec and
+//! isn't compacted.
 //!
-//! In both cases, the topic must not have `LogAppendTime`. The batch has to stay within the limits of the format, and
-//! each record needs a timestamp that is at most an hour ahead, and no reserved header.
+//! In both cases, the topic must not have `LogAppendTime`. The batch has to stay within the limits of the format,
+//! such as 512 bytes to 1 MiB. Each record needs a timestamp that is at most an hour ahead, and no reserved header.
 
 use crate::log::{
-    BatchKind, Change, LogName, MAX_CREATED_BYTES, MIN_UNCOMPRESSED_BATCH_BYTES, StorableRecords,
-    StoredFeature, TimeRules,
+    BatchKind, Change, LogName, MAX_CREATED_BYTES, StorableRecords, StoredFeature, TimeRules,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::decompressor::StoredCodecs;
@@ -18,9 +17,9 @@ use crate::service::{LogHandle, TopicRules};
 use crate::text::time::now_us;
 use crate::wire::kafka::batch::RecordBatch;
 
-/// An uncompressed batch saves work for each record, and costs a reader some for itself. With Java's 15 records of
-/// 1 KiB in a batch, `read` lost almost a third of its rate.
-const MIN_SMALL_BATCH_RECORDS: usize = 32;
+/// An uncompressed batch saves work for each record, and costs a reader some for itself. Its own fields take about as
+/// many bytes as the frames of three records add. `benches/fleet --batch-records` shows what a size costs readers.
+const MIN_SMALL_BATCH_RECORDS: usize = 4;
 
 /// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
 pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
@@ -40,7 +39,7 @@ pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
     if may_store { codecs } else { StoredCodecs::None }
 }
 
-/// Whether an uncompressed batch is large enough, and its partition stores such batches as they came. The default log
+/// Whether an uncompressed batch has enough records, and its partition stores such batches as they came. The default log
 /// doesn't, because programs that know no catalog read it, too.
 pub(super) fn wants_uncompressed(
     call: &Call<'_>,
@@ -50,10 +49,7 @@ pub(super) fn wants_uncompressed(
     let kind = BatchKind::of_uncompressed(batch.record_bytes());
     let has_enough_records =
         kind == BatchKind::LargeUncompressed || batch.n_records() >= MIN_SMALL_BATCH_RECORDS;
-    if batch.record_bytes() < MIN_UNCOMPRESSED_BATCH_BYTES
-        || !has_enough_records
-        || partition.is_default()
-    {
+    if !has_enough_records || partition.is_default() {
         return false;
     }
     let backend = &call.set.backend;

@@ -7,8 +7,7 @@ use std::ops::Range;
 
 use super::sections::{ENTRY_BYTES, SECTION_BYTES, Section, Sections};
 use super::{
-    CHECKSUM_FIELD_BYTES, MAX_OVERHEAD_BYTES, MIN_UNCOMPRESSED_BATCH_BYTES, PLAIN_BYTES,
-    StoredBatch, has_mark, read_fields,
+    CHECKSUM_FIELD_BYTES, MAX_OVERHEAD_BYTES, PLAIN_BYTES, StoredBatch, has_mark, read_fields,
 };
 use crate::log::base::format::message::MessageReader;
 use crate::log::base::format::{checksum, frame};
@@ -39,8 +38,8 @@ impl Outline {
         let start = frame::end_of_value(head)?;
         let end = frame::frame_len(*head.first_chunk()?).ok()?;
         let plain_bytes = start.checked_sub(head_bytes(start) as u64)? as usize;
-        let may_be_batch = (MIN_UNCOMPRESSED_BATCH_BYTES..PLAIN_BYTES.end).contains(&plain_bytes)
-            && TAIL_BYTES.contains(&(end - start));
+        let may_be_batch =
+            PLAIN_BYTES.contains(&plain_bytes) && TAIL_BYTES.contains(&(end - start));
         may_be_batch.then_some(start..end)
     }
 

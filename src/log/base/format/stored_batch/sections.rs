@@ -9,7 +9,7 @@ use crate::log::base::format::checksum::{self, splicing};
 use crate::log::base::types::CorruptReason;
 
 /// A section ends with the record that reaches this size.
-pub(super) const SECTION_BYTES: usize = 8 << 10;
+pub(in crate::log) const SECTION_BYTES: usize = 8 << 10;
 
 pub(super) const ENTRY_BYTES: usize = 20;
 

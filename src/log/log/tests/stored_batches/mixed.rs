@@ -57,13 +57,13 @@ impl MixedLog {
 
 /// Appends single records, a compressed batch or an uncompressed one.
 fn append(log: &Log, random: &mut Random, transaction: u64) {
-    let n_records = [1, 5, 60, 150][random.within(0..=3) as usize];
+    let n_records = [1, 10, 60, 150][random.within(0..=3) as usize];
     // Where words are common, a search stops looking for its literals.
     let percent = [3, 20, 90][random.within(0..=2) as usize];
     let produced = Vec::from_iter((0..n_records).map(|_| record(random, percent)));
     let sample = match random.within(0..=3) {
         0 => Sample::of(&produced, BatchCodec::with_number(random.within(1..=4)), None),
-        1 if n_records == 150 => Sample::plain(&produced, None),
+        1 | 2 if producer::encode(&produced).len() >= 512 => Sample::plain(&produced, None),
         _ => Sample::of(&produced, None, None),
     };
     let origin = Origin { transaction, keeps_times: true, ..Origin::default() };

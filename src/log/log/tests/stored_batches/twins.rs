@@ -1,10 +1,9 @@
 //! A log with stored batches beside one that has the same records one by one.
 
 use super::*;
-use crate::log::base::format::stored_batch::{
-    BatchSummary, MIN_UNCOMPRESSED_BATCH_BYTES, StoredFrame,
-};
-use crate::log::{CommitPolicy, PackOptions, SyncPolicy};
+use crate::log::base::format::stored_batch::{BatchSummary, StoredFrame};
+use crate::log::frames::selection::{Part, Selector};
+use crate::log::{CommitPolicy, PackOptions, RecordRef, SyncPolicy, VisitEnd};
 
 struct Twins {
     disks: [MemoryDisk; 2],
@@ -125,8 +124,8 @@ fn uncompressed_batches_give_the_same_records_and_frames_too() {
 #[test]
 fn small_uncompressed_batches_give_the_same_records_and_frames_too() {
     let random = &mut Random::new(1);
-    // The frame's head grows by a byte at 16,384 bytes of records. The smallest batch isn't read in place.
-    let sizes = [600, MIN_UNCOMPRESSED_BATCH_BYTES, 16_383, 16_384, 16_385, 65_535];
+    // The frame's head grows by a byte at 16,384 bytes of records.
+    let sizes = [600, 8192, 16_383, 16_384, 16_385, 65_535];
     let mut samples = Vec::from_iter(sizes.map(uncompressed_batch_of));
     samples.insert(2, Sample::random(random, 0, 2, None));
     samples.push(Sample::random_plain(random, 1, 20));
@@ -140,13 +139,89 @@ fn small_uncompressed_batches_give_the_same_records_and_frames_too() {
         scan.take_run(twins.mixed.next_offset(), None, |_| true);
         n_in_runs += scan.position().since(start);
     }
-    assert!(n_in_runs >= 5 * 9 + 19, "some batches are EXPANDED: {n_in_runs} records in runs");
+    assert!(n_in_runs >= 6 * 9 + 19, "some batches are EXPANDED: {n_in_runs} records in runs");
 
     let twins = twins.reopen();
     twins.compare(random, "after a restart");
     assert_eq!(verdict(&twins.disks[0]), Verdict::Sound);
     twins.pack(&PackOptions { compress: true, ..PackOptions::default() });
     twins.compare(random, "in a pack");
+}
+
+#[derive(Clone)]
+struct EveryRecord;
+
+impl Selector for EveryRecord {
+    fn matches(&self, _: &RecordRef<'_>) -> bool {
+        true
+    }
+
+    fn literal_part(&self) -> Option<Part> {
+        None
+    }
+
+    fn find_literal(&self, _: &[u8]) -> Option<usize> {
+        None
+    }
+}
+
+#[test]
+fn a_visit_takes_small_batches_without_expanding_them_and_can_stop_anywhere() {
+    let random = &mut Random::new(1);
+    let sample = |number: u64| match random.within(0..=6) {
+        0 => Sample::random(random, number / 8, 2, None),
+        n_records => Sample::random_plain(random, number / 8, n_records as usize),
+    };
+    let twins = Twins::of(&Vec::from_iter((0..90).map(sample)), &LogConfig::default());
+    let all = all_records(&twins.plain);
+
+    for percent_of_stops in [0, 1, 10, 50] {
+        let from = random.within(0..=20) as usize;
+        let to = all.len() - random.within(0..=20) as usize;
+        let mut scan = twins.mixed.scan(Offset(from as u64)).unwrap();
+        let mut records = Vec::new();
+        let mut n_with_frames = 0;
+        let mut take = |record: &RecordRef<'_>| {
+            let is_taken = !random.happens(percent_of_stops);
+            n_with_frames += usize::from(record.checksum.is_some());
+            records.extend(is_taken.then(|| record.to_record()));
+            is_taken
+        };
+        let end = Offset(to as u64);
+        while scan.visit(end, Some(&EveryRecord), &mut take).unwrap() == VisitEnd::Stopped {}
+
+        assert!(records == all[from..to], "OTHER RECORDS with {percent_of_stops} % of stops");
+        assert_eq!(scan.position(), end);
+        assert!(percent_of_stops > 0 || n_with_frames < 50, "{n_with_frames} records are EXPANDED");
+    }
+}
+
+#[test]
+fn a_reader_that_has_visited_small_batches_notices_another_log_with_the_same_beginning() {
+    let append = |log: &Log, seed, n_batches| {
+        let random = &mut Random::new(seed);
+        for number in 0..n_batches {
+            Sample::random_plain(random, number, 4).append_to(log).unwrap();
+        }
+    };
+    let parent = tempfile::tempdir().unwrap();
+    let [dir, other_dir] = ["read", "other"].map(|name| parent.path().join(name));
+    for (path, seed, n_batches) in [(&dir, 2, 5), (&other_dir, 3, 9)] {
+        let log = Log::open(path, LogConfig::default()).unwrap();
+        append(&log, 1, 3);
+        append(&log, seed, n_batches);
+        log.close().unwrap();
+    }
+
+    let reader = LogReader::open(&dir).unwrap();
+    let mut scan = reader.scan(Offset(0)).unwrap();
+    scan.visit(Offset(u64::MAX), Some(&EveryRecord), &mut |_: &RecordRef<'_>| true).unwrap();
+    assert_eq!(scan.position(), Offset(32));
+
+    std::fs::remove_dir_all(&dir).unwrap();
+    std::fs::rename(&other_dir, &dir).unwrap();
+    let next = reader.refresh().and_then(|_| scan.next_record().transpose().map(drop));
+    assert!(matches!(next, Err(LogError::Replaced { .. })), "{next:?}");
 }
 
 /// An uncompressed batch of ten records that take exactly `n_bytes`.

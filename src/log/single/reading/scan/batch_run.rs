@@ -16,7 +16,6 @@ use crate::log::base::format::stored_batch::{CHECKSUM_FIELD_BYTES, StoredFrame, 
 use crate::log::base::system::fs::read_full;
 use crate::log::base::types::Offset;
 use crate::log::segment::open_files::OpenFiles;
-use crate::log::single::reading::isolation::ReadAction;
 use crate::log::single::reading::view::View;
 
 /// Smaller frames are read several at a time. This much is still in the CPU's cache when it is verified.
@@ -61,6 +60,12 @@ pub(crate) enum RunEnd {
 }
 
 impl Scan {
+    /// Whether the scan will get all that is left of the log with one short read. A run can't save anything then.
+    pub(crate) fn has_short_rest(&self) -> bool {
+        let segments = self.view.segments();
+        segments.last().is_some_and(|last| last.base <= self.at && last.has_short_rest(self.at))
+    }
+
     /// Returns `None` unless a stored batch seems to hold the next record. The run doesn't move the scan.
     pub(crate) fn batch_run(&self) -> Option<BatchRun> {
         let visible_end = self.visible_end();
@@ -195,14 +200,8 @@ impl BatchRun {
         let is_next = batch.offset == self.offsets.start && batch.end() <= self.offsets.end;
         // After a tail truncation, other records may have these offsets.
         let is_current = self.view.n_truncations() == self.n_truncations;
-        let is_shown = || {
-            batch.transaction == 0
-                || matches!(
-                    self.view.read_action(batch.offset, batch.transaction),
-                    Ok(ReadAction::Show)
-                )
-        };
-        (is_next && is_current && is_shown()).then_some(stored)
+        (is_next && is_current && self.view.shows(batch.offset, batch.transaction))
+            .then_some(stored)
     }
 }
 

@@ -13,7 +13,6 @@ use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::frames::frame_cursor::run::RunRequest;
 use crate::log::frames::selection::{Selector, Visitor};
 use crate::log::single::reading::fingerprint::Fingerprint;
-use crate::log::single::reading::isolation::ReadAction;
 
 /// A visit gives other threads a copy of its selector only after this many bytes, since the copy of a pattern starts
 /// with an empty cache.
@@ -101,7 +100,7 @@ impl Scan {
                 n_bytes += n_passed;
             }
 
-            let Some(run_bytes) = self.offer_run(to, borrowed, visitor) else {
+            let Some(run_bytes) = self.offer_held(to, borrowed, visitor) else {
                 return Ok(VisitEnd::Stopped);
             };
             if self.at > offset.next() && !visitor.goes_on(self.at) {
@@ -128,6 +127,63 @@ impl Scan {
             self.current = None;
         }
         excluded.start.max(self.at.next())
+    }
+
+    /// Offers the records that are in memory, in frames of their own or in uncompressed batches. Returns the bytes that
+    /// the scan has moved on, or `None` if the visitor has stopped it.
+    fn offer_held(
+        &mut self,
+        to: Offset,
+        selector: Option<&dyn Selector>,
+        visitor: &mut impl Visitor,
+    ) -> Option<u64> {
+        let mut n_bytes = 0;
+        loop {
+            n_bytes += self.offer_run(to, selector, visitor)?;
+            match self.offer_batches(to, selector, visitor)? {
+                0 => return Some(n_bytes),
+                batch_bytes => n_bytes += batch_bytes,
+            }
+        }
+    }
+
+    /// Like [`Scan::offer_run`], for uncompressed batches that are whole in memory.
+    fn offer_batches(
+        &mut self,
+        to: Offset,
+        selector: Option<&dyn Selector>,
+        visitor: &mut impl Visitor,
+    ) -> Option<u64> {
+        let Scan { view, at, isolation, n_truncations, last, current: Some(current), .. } = self
+        else {
+            return Some(0);
+        };
+        if *at != current.cursor.expected() || view.n_truncations() != *n_truncations {
+            return Some(0);
+        }
+
+        let request = RunRequest { until: current.until.min(to), end: current.end, selector };
+        let mut is_stopped = false;
+        let start = current.cursor.position();
+        let last_batch = current.cursor.take_batches(
+            request,
+            |batch| isolation.is_raw || view.shows(batch.offset, batch.transaction),
+            #[inline(always)]
+            |record| {
+                is_stopped = !visitor.take(record);
+                !is_stopped
+            },
+        );
+        if let Some(stored) = last_batch.filter(|_| view.is_reopened) {
+            *last = Fingerprint::of_uncompressed(&stored).or(*last);
+        }
+        *at = current.cursor.expected();
+        let n_bytes = current.cursor.position() - start;
+        // Other threads read only frames of single records.
+        if n_bytes > 0 {
+            current.postpone_pieces();
+        }
+        (!is_stopped).then_some(n_bytes)
     }
 
     /// [`Scan::take_run`] for a visitor. Returns `None` if that has stopped the scan.
@@ -221,9 +277,7 @@ impl Scan {
         let request = RunRequest { until: current.until.min(to), end: current.end, selector };
 
         let n_bytes = if let Some(transaction) = current.cursor.transaction_in_place() {
-            let is_shown = transaction == 0
-                || self.isolation.is_raw
-                || matches!(self.view.read_action(self.at, transaction), Ok(ReadAction::Show));
+            let is_shown = self.isolation.is_raw || self.view.shows(self.at, transaction);
             // `self.last` stays an earlier record of the same batch, which identifies the log just as well.
             if is_shown { current.cursor.take_run_in_place(request, take) } else { 0 }
         } else {
