@@ -36,7 +36,7 @@ pub struct Node {
 
 impl Node {
     /// Starts a node, and returns once it belongs to a cluster, which may have to wait for other nodes. Peers connect
-    /// to `listener`, and learn `kafka` and `vitals` before the node can lead. A directory of version 0.1.0 is migrated.
+    /// to `listener`, and learn `kafka` and `vitals` before the node can lead. A directory without a WAL is migrated.
     ///
     /// Fails with the errors of opening a log, and with `HasRecords` if the directory has a standalone log.
     pub(crate) async fn start_on(

@@ -113,8 +113,7 @@ impl RecordFilter {
 
     /// The value has to contain a match of this regular expression, in the syntax of the crate `regex`.
     ///
-    /// A character that some JSON writers escape also matches its escape, so `Müller` finds `M\u00fcller`. A server
-    /// before 0.1.6 searches only the stored bytes.
+    /// A character that some JSON writers escape also matches its escape, so `Müller` finds `M\u00fcller`.
     ///
     /// # Errors
     /// The pattern is malformed, longer than 1 KiB, or takes more than 10 MiB when it is compiled.
@@ -123,8 +122,6 @@ impl RecordFilter {
     }
 
     /// The value must not contain a match of this regular expression, as with `grep -v`.
-    ///
-    /// A server before 0.1.6 doesn't know this condition. It sends those records, too, and the client leaves them out.
     ///
     /// # Errors
     /// Those of [`RecordFilter::grep`].

@@ -216,7 +216,7 @@ fn flag<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
     Ok(Some(Option::<bool>::deserialize(json)?.map(u64::from)))
 }
 
-/// The settings about packing are shown only if they are set, so that other logs look as they do in version 0.1.1.
+/// The settings about packing are shown only if they are set.
 fn is_unset(setting: &Setting) -> bool {
     setting.flatten().is_none()
 }

@@ -206,8 +206,8 @@ impl<'a> Values<'a> {
         copied
     }
 
-    /// Kafka limits the size of a compressed batch, and HTTP, gRPC and version 0.1.3 that of a single record. So with
-    /// the same limit, they would reject records of a compressed topic that Kafka accepts.
+    /// Kafka limits the size of a compressed batch, and HTTP and gRPC that of a single record. So with the same limit,
+    /// they would reject records of a compressed topic that Kafka accepts.
     fn fit_record_limit(&mut self, copied: &mut CopiedSettings) {
         let CopiedSettings { settings, definition, .. } = copied;
         let Some(limit) = settings.max_record_bytes else { return };

@@ -15,7 +15,6 @@ pub(crate) struct PackingArgs {
     /// Compress the sealed segments of all logs that have no setting of their own
     ///
     /// This flag also rewrites batches of lz4 and snappy, which then take less space and cost more to serve.
-    // Versions before 0.1.2 can't read such a log.
     #[arg(long)]
     pub(crate) compress: bool,
 

@@ -102,7 +102,7 @@ pub(crate) async fn monitor(
             consensus.disk_stall().is_some() || consensus.replica().failure().is_some();
         let has_wrong_clock = clock.check(&member, state.leaderless_for());
         if is_stopping {
-            // A node that is stopping may still be elected, or be chosen by an older leader.
+            // A node that is stopping may still become the leader.
             member.transfer_to_eligible(LeaderCause::Stopping).await;
         } else if has_bad_disk {
             member.transfer_to_eligible(LeaderCause::BadDisk).await;

@@ -20,8 +20,7 @@ const RPC_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most offsets that one request for frames covers. A block of a pack has fewer records.
 const MAX_OFFSETS: u64 = 1 << 16;
 
-/// The details of a response that reports a lost record. Its code alone says nothing, since versions up to 0.1.6 give
-/// that code to nearly every failed read, even if they only lag.
+/// The details of a response that reports a lost record. The code `DataLoss` alone doesn't count as that report.
 const RECORD_LOST: &[u8] = b"record lost";
 
 /// The ids of the other members.

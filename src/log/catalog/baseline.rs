@@ -1,11 +1,10 @@
 //! What a server knows about the records that were packed before packs had counts.
 //!
-//! Such a pack counts its size, and version 0.1.4 made copies of up to five times the size of their source. So the
-//! first server that finds such packs stores a *baseline* for their log, which limits what the records so far
-//! count in any copy. `retention/legacy.rs` applies it.
+//! Such a pack counts its size, and a copy of it may have up to five times the size of its source. So the first server
+//! that finds such packs stores a *baseline* for their log, which limits what the records so far count in any copy.
+//! `retention/legacy.rs` applies it.
 //!
-//! The [`Waiting`] of a log is stored in the form of a second baseline, under the complement of the log's id. Version
-//! 0.1.5 would reject a new field, but it keeps and ignores such an entry. So a rollback stays possible.
+//! The [`Waiting`] of a log is stored in the form of a second baseline, under the complement of the log's id.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

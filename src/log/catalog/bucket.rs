@@ -120,7 +120,7 @@ impl BucketState {
     }
 
     pub(in crate::log) fn write(&self, message: &mut MessageWriter) {
-        // Version 0.1.3 rejects a new field, but accepts any text as the URL.
+        // The former bucket has no field of its own. It follows the URL, separated by spaces.
         let text = match &self.former {
             Some(former) => format!("{} {} {}", self.url, former.url, former.manifest),
             None => self.url.clone(),

@@ -4,8 +4,7 @@
 //! accepted a compressed batch, it stores that codec in the topic's definition, and compresses all partitions. A topic
 //! from before version 0.1.3 does so only if a client gives it that value.
 //!
-//! The id of a log shows that it isn't such an old one. A field in the catalog would make version 0.1.2 reject the
-//! catalog as soon as any log is created, whereas every version keeps an id, also in backups and snapshots.
+//! The id of a log shows that it isn't such an old one. That needs no field, and backups and snapshots keep the id.
 
 use super::definition::Definition;
 use super::entry::LogEntry;

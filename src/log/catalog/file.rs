@@ -309,8 +309,7 @@ impl CatalogFile {
         self.change(Change::Use(feature)).map(drop)
     }
 
-    /// Replaces a file that has a tail by one without. Afterwards all that the tail had is durable, and older versions
-    /// can read the file.
+    /// Replaces a file that has a tail by one without. Afterwards all that the tail had is durable.
     pub(crate) fn fold(&self) -> Result<(), LogError> {
         self.fold_if(Version::has_tail)
     }

@@ -73,8 +73,8 @@ pub(crate) struct ClassicSubscription<'a> {
 }
 
 impl<'a> StoredGroup<'a> {
-    /// The formats have the same fields. They differ so that an earlier release, which knows only the first, never takes
-    /// a generation without assignments for a stable one.
+    /// The formats have the same fields. They differ so that no reader takes a generation without assignments for a
+    /// stable one.
     pub(crate) const STABLE: i8 = 1;
     pub(crate) const REBALANCING: i8 = 2;
 

@@ -173,7 +173,7 @@ impl Catalog {
             planned.apply(change)?;
         }
 
-        // A topic that needs no definition gets no such change, which version 0.1.2 couldn't read.
+        // The plan defines the topic only if that changes its definition.
         let is_changed =
             |log: &&LogEntry| log.definition.changed(&change.definition) != log.definition;
         if let Some(LogEntry { id, .. }) = planned.get(topic).ok().filter(is_changed) {

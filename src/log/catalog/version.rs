@@ -19,7 +19,7 @@ use crate::log::base::types::{CatalogError, LogError, LogId};
 const MAX_REPLACED_BYTES: u64 = 4 << 10;
 
 /// With cursors or transactional ids, even a small file gets a tail of up to this size. Appending takes one sync and
-/// replacing takes two, and a client waits for each commit. Every version since 0.1.3 reads such a tail.
+/// replacing takes two, and a client waits for each commit.
 const SMALL_TAIL_BYTES: u64 = 256 << 10;
 
 /// In a large file, the tail stays shorter than the first item.

@@ -149,8 +149,7 @@ impl BackupDir {
         Ok(backup)
     }
 
-    /// Leaves the id out of a catalog that is created from now on. A backup needs none, because a restore gets a new
-    /// one, and version 0.1.2 can't read a catalog that has one.
+    /// Leaves the id out of a catalog that is created from now on. A backup needs none: a restore gets a new one.
     pub(crate) fn omit_cluster_id(&self) {
         self.logs.catalog().file.omits_id.store(true, Ordering::Relaxed);
     }

@@ -4,8 +4,8 @@
 //! retention, packing, producer tables, snapshots and uploads go by segments alone.
 //!
 //! The offset is in the catalog, where one write serves many logs. The log's file `outcomes` has a copy, which may lag,
-//! and the higher of the two counts. The copy serves readers without the catalog, tells a `LogReader` to watch the
-//! catalog, and makes version 0.1.3 reject the log instead of showing the records.
+//! and the higher of the two counts. The copy serves readers without the catalog, and tells a `LogReader` to watch
+//! the catalog.
 
 use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;

@@ -141,7 +141,7 @@ fn warn_of_useless_rules(policy: &Policy, model: &Model) {
     }
 }
 
-/// Warns of patterns that Casbin and versions up to 0.1.3 match only up to their first star.
+/// Warns of patterns that Casbin matches only up to their first star.
 fn warn_of_inner_stars(policy: &Policy, model: &Model) {
     let names = model.fields("p").unwrap_or_default();
     let patterns = Vec::from_iter((0..names.len()).filter(|at| model.has_wildcards_in(names[*at])));
@@ -153,7 +153,7 @@ fn warn_of_inner_stars(policy: &Policy, model: &Model) {
         let meaning = if effect.is_some_and(|at| fields[at] == "deny") {
             "a deny rule ignores that text, and denies every name that begins like the pattern"
         } else {
-            "the whole pattern has to match, whereas versions up to 0.1.3 ignore that text and allow more"
+            "the whole pattern has to match, whereas Casbin ignores that text and allows more"
         };
         tracing::warn!("this rule has text after a star: {rule}; {meaning}");
     }

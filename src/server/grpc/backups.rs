@@ -244,7 +244,7 @@ async fn missing_files(log: &LogHandle) -> Result<v1::ReadFramesResponse, Status
     })
 }
 
-/// Rejects frames from which an older client would make a wrong copy.
+/// Rejects frames of a kind that the client hasn't accepted, since it would make a wrong copy from them.
 fn check_accepted(
     log: &LogName,
     frames: &Frames,

@@ -101,7 +101,7 @@ impl Append {
     }
 
     /// Turns this into an append that is meant to fail, unless it is the retry of a stored one. No record can get its
-    /// expected offset, and leaders of all versions recognize a duplicate before they compare that offset.
+    /// expected offset, and a leader recognizes a duplicate before it compares that offset.
     pub(crate) fn into_duplicate_probe(self) -> Append {
         let batch =
             Batch { expected_offset: Some(Offset(u64::MAX)), ..self.records.into_separate() };

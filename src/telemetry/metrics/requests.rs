@@ -77,7 +77,7 @@ impl FetchMetrics {
     fn register(registry: &mut Registry) -> FetchMetrics {
         let records = Family::<SourceLabels, Counter>::default();
         let of = |source| records.get_or_create_owned(&SourceLabels { source });
-        // The labels are those of version 0.1.3, which kept the producers' batches in a cache.
+        // No cache is involved, but the label keeps its value because dashboards may rely on it.
         let metrics = FetchMetrics { in_stored_batches: of("cache"), in_built_batches: of("log") };
         registry.register(
             "proglog_kafka_fetched_records",

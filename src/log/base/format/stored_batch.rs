@@ -49,7 +49,7 @@ const MAX_OVERHEAD_BYTES: usize = 192;
 /// A smaller batch gains nothing, and a larger one would make a single read slow and a flipped bit expensive.
 pub(in crate::log) const PLAIN_BYTES: Range<usize> = 512..(1 << 20) + 1;
 
-/// The fewest bytes of records in an uncompressed batch that version 0.1.6 can read.
+/// The fewest bytes of records in a batch of the kind [`BatchKind::LargeUncompressed`].
 const MIN_LARGE_BATCH_BYTES: usize = 64 << 10;
 
 /// About how much longer a record's frame is than its encoding in Kafka's batch.
@@ -71,7 +71,7 @@ const MIN_DERIVED_BYTES: usize = 4 << 10;
 /// The most bytes of the frames to which a batch expands.
 pub(in crate::log) const MAX_EXPANDED_BYTES: u64 = 4 << 20;
 
-/// The kinds of stored batches that older versions tell apart. Each has its own mark in the catalog.
+/// The kinds of stored batches. Each has its own mark in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BatchKind {
     Compressed,

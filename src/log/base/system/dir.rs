@@ -46,12 +46,12 @@ const PRODUCERS_FILE: &str = "producers";
 /// The file with the outcomes of the log's transactions.
 const OUTCOMES_FILE: &str = "outcomes";
 
-/// The file with the bounds of a closed log. Versions before 0.1.6 would remove segments without updating it. They take
-/// this name for an unfinished index, and so delete the file when they open the log for writing.
+/// The file with the bounds of a closed log. It has the name of an unfinished index, so a writer that doesn't know the
+/// file deletes it, instead of removing segments without updating it.
 pub(crate) const BOUNDS_FILE: &str = "18446744073709551615.index.new";
 
-/// The file with the log's time index, and the one that is about to replace it. Versions up to 0.1.9 take these names
-/// for unfinished indexes. So their `verify` accepts them, and their writers delete them before they change the log.
+/// The file with the log's time index, and the one that is about to replace it. Version 0.1.9 takes these names
+/// for unfinished indexes. So its `verify` accepts them, and its writers delete them before they change the log.
 const TIME_INDEX_FILE: &str = "18446744073709551614.index.new";
 const NEXT_TIME_INDEX_FILE: &str = "18446744073709551613.index.new";
 

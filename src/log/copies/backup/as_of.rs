@@ -3,7 +3,7 @@
 //! Invariants
 //! - The time was read before the source's catalog, and is stored after the copy's. So a crash leaves an older time,
 //!   never a newer one.
-//! - A damaged file means an unknown time. Older versions ignore the file.
+//! - A damaged file means an unknown time.
 
 use std::collections::BTreeSet;
 

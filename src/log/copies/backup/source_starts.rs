@@ -4,7 +4,7 @@
 //! later than that has lost segments, or a user has truncated it.
 //!
 //! The file only informs. Nothing is hidden or removed because of it, so a damaged line is skipped, and the
-//! next run writes it again. Older versions ignore the file.
+//! next run writes it again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -25,7 +25,7 @@ const N_FIRST_EXTRA_STATES: usize = 60;
 /// How many of the newest extra states are kept in any case.
 const N_NEWEST_EXTRA_STATES: usize = 24;
 
-/// The microseconds of `saved_us` that mark an extra state. Version 0.1.3 would reject a root with a new field.
+/// The microseconds of `saved_us` that mark an extra state. The root has no field for that.
 const EXTRA_MARK_US: u64 = SECOND_US - 1;
 
 /// A smaller difference between the clock and the measured time is no jump, so a quick restart counts as time.
@@ -49,7 +49,7 @@ pub(crate) struct Committed {
     /// The time of the manifest's cut in Unix microseconds; 0 if it is no state.
     pub(crate) cut_us: u64,
     /// When the manifest was saved, or 0 if it is only kept as the newest state. For the current manifest, when it was
-    /// committed; version 0.1.3 wrote 0.
+    /// committed, or 0 in a root of version 0.1.3.
     pub(crate) saved_us: u64,
 }
 
@@ -115,7 +115,7 @@ impl Root {
         self.manifests().rfind(|it| it.is_state())
     }
 
-    /// Whether a state's entry is of a kind that version 0.1.3 never wrote. That version listed unfinished cuts as states.
+    /// Whether a state's entry can't be from a root of version 0.1.3, which may list unfinished cuts as states.
     pub(crate) fn is_certain_state(&self, state: &Committed) -> bool {
         if *state == self.current {
             state.saved_us > 0

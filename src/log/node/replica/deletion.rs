@@ -19,7 +19,7 @@ impl Replica {
             open.hide_before(before);
         }
         // Readers of the directory learn of a deletion from a checkpoint. That syncs all logs, so only a log's first
-        // deletion asks for one: from then on, version 0.1.3 rejects the directory.
+        // deletion asks for one: from then on, the directory shows that the log has deleted records.
         let mut state = self.state();
         if state.durable.catalog.deleted_to(&log.name) == Offset(0) {
             state.reshaped_before = state.next_index() + 1;

@@ -1,7 +1,7 @@
 //! Migrates the directory of a node whose default log is its Raft log (format 2) to one with a WAL.
 //!
-//! The committed records stay where they are. Replacing `raft/id` is the commit point: before it the old version still
-//! runs on the directory, and after it that version rejects it.
+//! The committed records stay where they are. Replacing `raft/id` is the commit point: before it the directory still
+//! has format 2, and after it the WAL counts.
 
 use super::config::{READ_BYTES, ReplicaConfig};
 use super::create::{commit, create_wal, stored_end};
@@ -46,9 +46,7 @@ pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog
     wal.sync()?;
     old.close()?;
     commit(root, identity, &checkpoint)?;
-    tracing::info!(
-        "migrated the node's directory to the format with a WAL, which version 0.1.0 can't open"
-    );
+    tracing::info!("migrated the node's directory to the format with a WAL");
     Ok(wal)
 }
 

@@ -297,8 +297,8 @@ impl Replica {
         let log = self.log(entry.id);
         let old = log.as_deref().zip(closed);
         let own = log.as_ref().map(|log| log.extent());
-        // A snapshot from a peer with protocol 1 has no timestamp, and may start below this node's lowest offset. So
-        // keep the node's own values where they are higher.
+        // A snapshot of protocol 1 has no timestamp, and may start below this node's lowest offset. So keep the
+        // node's own values where they are higher.
         let Extent { first_local, last_timestamp_us, .. } = own.unwrap_or_default();
         extent.first_local = extent.first_local.max(first_local);
         extent.last_timestamp_us = extent.last_timestamp_us.max(last_timestamp_us);

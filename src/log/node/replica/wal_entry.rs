@@ -1,8 +1,7 @@
 //! An entry of the WAL: one record, whose type says what its value is.
 //!
-//! The entries of protocol 1, which version 0.1.0 speaks, are stored as records, too. That includes a new log start
-//! offset, which protocol 1 sends as a control entry. Stored as a control entry, it would trim the WAL itself instead
-//! of the default log.
+//! A WAL may still have entries of protocol 1, from a directory of version 0.1.0. They are records, too, even a new log
+//! start offset. Stored as a control entry, that would trim the WAL itself instead of the default log.
 
 use std::borrow::Cow;
 

@@ -28,7 +28,6 @@ pub(crate) enum FrameForm {
     /// appends the frames to a copy may ask for this form.
     WholeBatches,
     /// Like `WholeBatches`, but batches of lz4 and snappy are expanded, so that the copy takes less space.
-    /// Version 0.1.7 asks for this form, and rejects the other.
     CompactBatches,
     /// `WholeBatches` in a pack, and `CompactBatches` in a plain segment, whose batches a server may yet rewrite.
     BatchesOfPacks,

@@ -29,7 +29,7 @@ impl Ownership {
     pub(super) fn of(dir: &OwnedFd) -> io::Result<Ownership> {
         let store = any_store(dir)?;
         let dir = fstat(dir)?;
-        // Earlier versions, run by root, have left root's files in the logs of others.
+        // Another user's log may have files that root has left there. Those don't make root its owner.
         let owner =
             store.as_ref().filter(|store| store.st_uid != 0 || dir.st_uid == 0).unwrap_or(&dir);
         let file_mode = store.as_ref().unwrap_or(&dir).st_mode & 0o666 | 0o600;
