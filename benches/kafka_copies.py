@@ -107,7 +107,7 @@ def read_and_copy(driver: Driver, server: Proglog, n_partitions: int, records: R
     topic = server.create_topic(n_partitions)
     driver.produce(server, topic, records)
     prepare(server)
-    read = [servers.binary, "-q", "read", f"--log={topic}~0"]
+    read = [servers.binary, "-q", "read", f"--log={topic}"]
     url = f"http://{servers.address('a', 'http')}/v1/logs/{topic}/records?offset=start"
     return {
         "directory_read": line_rate([*read, "-d", servers.folder / "a"], records.n_records),
