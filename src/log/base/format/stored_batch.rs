@@ -11,6 +11,7 @@
 //! - [`frame::decode`] rejects the frame as that of a newer version. So code that doesn't know stored batches fails,
 //!   and never takes one for a record or for damage.
 
+pub(in crate::log) mod batch_times;
 mod expansion;
 mod kafka_records;
 pub(in crate::log) mod outline;

@@ -3,11 +3,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::scan::Scan;
+use super::scan::{Scan, ScanItem};
 use super::time_index::{TimeEntry, TimeIndex};
 use super::view::View;
 use crate::log::base::format::checksum;
 use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::stored_batch::batch_times::BatchTimes;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::{self, Access};
 use crate::log::base::types::{LogError, Offset};
@@ -55,9 +56,21 @@ pub(in crate::log) fn derive_entry(
     let mut scan = Scan::uncached(view, offsets.start)?;
     let mut n_bytes = 0;
     while n_bytes < ENTRY_BYTES && scan.position() < offsets.end {
-        let Some(record) = scan.next_record().transpose()? else { break };
-        entry.add(record.timestamp_us.unwrap_or(0), record.own_time_us().unwrap_or(0));
-        n_bytes += record.frame_bytes;
+        match scan.next_item(|batch| batch.end() <= offsets.end).transpose()? {
+            Some(ScanItem::Record(record)) => {
+                entry.add(record.timestamp_us.unwrap_or(0), record.own_time_us().unwrap_or(0));
+                n_bytes += record.frame_bytes;
+            }
+            Some(ScanItem::Batch(stored)) => {
+                match BatchTimes::of(&stored) {
+                    Some(times) => entry.add_batch(stored.batch.timestamp_us, times),
+                    // No search may skip this batch, so that each one reports it.
+                    None => entry.add(stored.batch.last_timestamp_us(), 0),
+                }
+                n_bytes += stored.batch.summary.plain_bytes as u64;
+            }
+            None => break,
+        }
     }
     entry.end = scan.position().min(offsets.end);
     entry.mark = mark_before(view, entry.end);

@@ -11,6 +11,7 @@ use std::ops::Range;
 
 use crate::log::base::format::item::{self, FileKind};
 use crate::log::base::format::message::{DecodeError, MessageReader};
+use crate::log::base::format::stored_batch::batch_times::BatchTimes;
 use crate::log::base::types::{LogError, Offset};
 
 /// A smaller log is searched in about a millisecond, and is spared the file.
@@ -57,6 +58,12 @@ impl TimeEntry {
     pub(in crate::log) fn add(&mut self, stored_us: u64, own_us: u64) {
         self.oldest_us = self.oldest_us.min(own_us);
         self.max_delay_us = self.max_delay_us.max(stored_us.saturating_sub(own_us));
+    }
+
+    /// Adds the times of a stored batch, whose first record has the stored time `first_us`. The caller moves the end.
+    pub(in crate::log) fn add_batch(&mut self, first_us: u64, times: BatchTimes) {
+        self.oldest_us = self.oldest_us.min(times.oldest_us);
+        self.max_delay_us = self.max_delay_us.max(times.max_delay_us(first_us));
     }
 
     /// Takes in an entry that begins within this one, or at its end.

@@ -34,6 +34,7 @@ use super::batch::{BatchSize, Origin, is_displaced};
 use super::received::{Received, ReceivedBatch};
 use crate::log::base::format::frame::{self, BatchFields, Stamp};
 use crate::log::base::format::record::NewRecord;
+use crate::log::base::format::stored_batch::batch_times::BatchTimes;
 use crate::log::base::format::stored_batch::sections::Sections;
 use crate::log::base::format::stored_batch::{StorableRecords, StoredBatch};
 use crate::log::base::system::dir::LogDir;
@@ -282,19 +283,29 @@ impl Writer {
         }
         let log_time_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
         let batch = records.at(self.next, log_time_us, origin.producer, origin.transaction);
-        self.add_stored(batch, records.bytes(), records.sections());
+        self.add_stored(batch, records.bytes(), records.sections(), Some(records.times));
         Ok(self.end_batch(batch.offset, origin.transaction))
     }
 
-    /// Encodes a stored batch that begins at the next offset.
-    fn add_stored(&mut self, batch: StoredBatch, compressed: &[u8], sections: Sections<'_>) {
+    /// Encodes a stored batch that begins at the next offset. Without its `times`, the time index has to read it later.
+    fn add_stored(
+        &mut self,
+        batch: StoredBatch,
+        compressed: &[u8],
+        sections: Sections<'_>,
+        times: Option<BatchTimes>,
+    ) {
         let stamped = StoredBatch { unsynced: self.n_unsynced(), ..batch };
         let frame = stamped.encode(compressed, sections);
         let offsets = batch.offset..batch.end();
         self.buffer.add_stored(self.active.base, self.store.end(), offsets, &frame);
+        self.new_times = self.continued_times();
         self.next = batch.end();
-        // The own times within the batch are unknown here.
-        self.new_times = TimeEntry::at(self.next);
+        self.new_times.end = self.next;
+        match times {
+            Some(times) => self.new_times.add_batch(batch.timestamp_us, times),
+            None => self.new_times = TimeEntry::at(self.next),
+        }
         self.last_timestamp_us = batch.last_timestamp_us();
     }
 
@@ -334,10 +345,13 @@ impl Writer {
                     n_more -= stored.batch.summary.n_records;
                     let EntryId { index: raft_index, term } =
                         batch.entry.unwrap_or(EntryId::standalone(0));
+                    // Decompressing a batch for its times would hold up the appends.
+                    let is_plain = stored.batch.summary.codec.is_none();
                     self.add_stored(
                         StoredBatch { term, raft_index, ..stored.batch },
                         stored.compressed,
                         stored.sections,
+                        if is_plain { BatchTimes::of(&stored) } else { None },
                     );
                     continue;
                 }

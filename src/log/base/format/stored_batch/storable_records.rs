@@ -6,6 +6,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use super::batch_times::BatchTimes;
 use super::expansion::{decompress, max_frame_bytes};
 use super::kafka_records::KafkaRecords;
 use super::sections::{SectionWriter, Sections};
@@ -21,6 +22,7 @@ use crate::log::base::types::{LogError, Offset};
 pub(crate) struct StorableRecords {
     summary: BatchSummary,
     first_timestamp_us: u64,
+    pub(in crate::log) times: BatchTimes,
     content: Content,
     /// The size of the largest record, as a log limits it.
     max_record_bytes: u64,
@@ -71,6 +73,7 @@ impl StorableRecords {
         let mut records = KafkaRecords::new(plain, base_timestamp_ms);
         let mut sections = SectionWriter::default();
         let mut first_timestamp_us = None;
+        let mut times = BatchTimes::EMPTY;
         let mut content = Content::default();
         let mut max_record_bytes = 0;
         let mut max_expanded_bytes = 0;
@@ -80,6 +83,7 @@ impl StorableRecords {
             let record = records.next_record().ok()?;
             let n_bytes = record.content_bytes();
             first_timestamp_us = first_timestamp_us.or(record.timestamp_us);
+            times.add(record.timestamp_us?);
             content.add_new(&record);
             max_record_bytes = max_record_bytes.max(n_bytes);
             max_expanded_bytes += max_frame_bytes(n_bytes);
@@ -108,6 +112,7 @@ impl StorableRecords {
         Some(StorableRecords {
             summary,
             first_timestamp_us: first_timestamp_us?,
+            times,
             content,
             max_record_bytes,
             has_all_keys,

@@ -3,6 +3,7 @@
 use super::*;
 use crate::log::base::format::stored_batch::{BatchSummary, StoredFrame};
 use crate::log::frames::selection::{Part, Selector};
+use crate::log::single::reading::own_times::derive_entry;
 use crate::log::{CommitPolicy, PackOptions, RecordRef, SyncPolicy, VisitEnd};
 
 struct Twins {
@@ -222,6 +223,23 @@ fn a_reader_that_has_visited_small_batches_notices_another_log_with_the_same_beg
     std::fs::rename(&other_dir, &dir).unwrap();
     let next = reader.refresh().and_then(|_| scan.next_record().transpose().map(drop));
     assert!(matches!(next, Err(LogError::Replaced { .. })), "{next:?}");
+}
+
+#[test]
+fn the_time_index_of_stored_batches_is_that_of_their_records_and_needs_no_read() {
+    for seed in 0..4 {
+        let random = &mut Random::new(seed);
+        let mut samples = samples(random, 3);
+        samples.push(Sample::random_plain(random, seed, 5));
+        let Twins { mixed, plain, .. } = Twins::of(&samples, &LogConfig::default());
+        let offsets = Offset(0)..plain.next_offset();
+
+        assert_eq!(mixed.writer().time_index(), plain.writer().time_index());
+        assert_eq!(mixed.writer().time_index().first_hole(offsets.clone()), None);
+        let [of_batches, of_records] =
+            [&mixed, &plain].map(|log| derive_entry(log.view(), offsets.clone()).unwrap());
+        assert_eq!(of_batches, of_records);
+    }
 }
 
 /// An uncompressed batch of ten records that take exactly `n_bytes`.
