@@ -58,9 +58,10 @@ assert rejected == own, f"`settings` could repeat the chart's own {own - rejecte
 switches = {name for name, default in defaults.items() if isinstance(default, bool)} - own
 with_values = set(defaults) - own - switches
 assert "no-console" in switches and "max-logs" in with_values
-given = render_settings(dict.fromkeys(with_values, "100") | dict.fromkeys(switches, True))
+values = dict.fromkeys(with_values, "100") | {"retain-bytes": "100MiB"}
+given = render_settings(values | dict.fromkeys(switches, True))
 assert given.returncode == 0, given.stderr
-missing = {f"--{name}=100" for name in with_values} | {f"--{name}" for name in switches}
+missing = {f"--{name}={value}" for name, value in values.items()} | {f"--{name}" for name in switches}
 missing -= set(flags_in(given.stdout))
 assert not missing, f"the chart can't give {missing}"
 assert not switches & set(map(name_of, flags_in(render_settings(dict.fromkeys(switches, False)).stdout)))
