@@ -40,14 +40,18 @@ pub(super) fn public_address(
 /// An address that clients can connect to. A wildcard address is replaced by the host name, since `0.0.0.0` leads every
 /// client to its own machine.
 pub(crate) fn reachable(address: SocketAddr) -> String {
-    if address.ip().to_canonical().is_unspecified() {
-        let system = rustix::system::uname();
-        let name = system.nodename().to_str().unwrap_or_default();
-        if !name.is_empty() {
-            return format!("{name}:{}", address.port());
-        }
+    if address.ip().to_canonical().is_unspecified()
+        && let Some(name) = host_name()
+    {
+        return format!("{name}:{}", address.port());
     }
     address.to_string()
+}
+
+/// The name of this machine, if it has one.
+pub(super) fn host_name() -> Option<String> {
+    let system = rustix::system::uname();
+    system.nodename().to_str().ok().filter(|name| !name.is_empty()).map(str::to_owned)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use hyper::http::uri::{Authority, Uri};
 
 use super::request_error::RequestError;
 use crate::server::ServerConfig;
-use crate::server::addresses::reachable;
+use crate::server::addresses::host_name;
 
 /// Among [`ServerConfig::http_names`], this turns the check of `Host` off.
 const ANY_HOST: &str = "*";
@@ -58,8 +58,8 @@ impl Origins {
         } else if address.is_some_and(|address| address.ip().to_canonical().is_loopback()) {
             Hosts::Loopback
         } else {
-            let own = config.advertised.iter().cloned().chain(address.map(reachable));
-            Hosts::Network(own.map(|address| without_port(&address).to_owned()).collect())
+            let advertised = config.advertised.iter().map(|it| without_port(it).to_owned());
+            Hosts::Network(advertised.chain(host_name()).collect())
         };
         let entries = config.http_names.iter().filter(|name| *name != ANY_HOST).cloned();
         let (pages, names) = entries.partition(|entry| entry.contains("://"));
@@ -252,7 +252,11 @@ mod tests {
             check(PUBLIC, host, None).expect(host);
             check(LOOPBACK, host, None).expect_err(host);
         }
-        check(PUBLIC, &reachable(PUBLIC.parse().expect("an address")), None).expect("its own name");
+        for address in [PUBLIC, "10.0.0.5:8080"] {
+            // This machine's name may have no dot, and would then pass anyway.
+            let Hosts::Network(names) = origins(address).hosts else { panic!("{address}") };
+            assert!(names.contains(&host_name().expect("a name")), "{address}: {names:?}");
+        }
         for host in [
             "evil.example:8080",
             "evil.example.",
