@@ -174,7 +174,9 @@ impl Scan {
                 !is_stopped
             },
         );
-        if let Some(stored) = last_batch.filter(|_| view.is_reopened) {
+        if view.is_reopened
+            && let Some(stored) = last_batch
+        {
             *last = Fingerprint::of_uncompressed(&stored).or(*last);
         }
         *at = current.cursor.expected();
