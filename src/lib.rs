@@ -102,6 +102,8 @@ mod server;
 #[cfg(feature = "program")]
 pub mod service;
 #[cfg(feature = "program")]
+mod standalone;
+#[cfg(feature = "program")]
 mod telemetry;
 #[doc(hidden)]
 pub mod testing;

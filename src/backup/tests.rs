@@ -21,10 +21,10 @@ use self::caller::{Directory, Silent};
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
 use crate::backup::{BackupError, BackupPass, Options, Outcome, Session, Stop};
-use crate::log::base::simulated::{disk_call, memory_disk, random};
 use crate::log::copies::backup::BackupDir;
 use crate::log::for_tests::verify_on;
 use crate::log::fs::{FileSystem, OsFileSystem};
+use crate::log::system::simulated::{disk_call, memory_disk, random};
 use crate::log::{
     Append, CatalogReader, CursorUpdate, FindingKind, Log, LogConfig, LogEntry, LogName, LogSet,
     NewRecord, Offset, PackOptions, Record, SyncPolicy,

@@ -1,5 +1,5 @@
 //! A backup in an S3 bucket: the requests, and all that needs no server. `log::copies::bucket` has the formats of the
-//! objects, and `service/logs/bucket` the server's part.
+//! objects, and `service/bucket` the server's part.
 //!
 //! - `url`, `store`, `s3`: where a bucket is, the four requests that are used, and their implementation
 //! - `transport`, `patience`: when a request times out, and when it is repeated
@@ -33,11 +33,11 @@ mod restore;
 mod s3;
 mod states;
 mod store;
-mod sweep;
+pub(crate) mod sweep;
 mod takeover;
 mod transport;
 mod url;
-mod verify;
+pub(crate) mod verify;
 
 pub(crate) use arrival::Arrival;
 pub(crate) use client::{Bucket, VersionedRoot};

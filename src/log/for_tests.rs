@@ -4,16 +4,14 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::base::system::dir::LogDir;
-use super::base::system::fs::OsFileSystem;
 use super::checking::dump::{DumpedEntry, dump_numbered_index};
 use super::checking::dump_blocks::dump_blocks_of;
 use super::checking::repair::plan_in;
 use super::segment::pack::writer::PackLayout;
+use super::system::dir::LogDir;
+use super::system::fs::OsFileSystem;
 use super::{LogConfig, LogError, LogName, LogSet, Offset, PackOptions};
 
-pub use super::base::system::fs;
-pub use super::base::types::DEFAULT_MAX_RECORD_BYTES;
 pub use super::catalog::{GroupReset, GroupStatus, ResetOptions, ResetTo};
 pub use super::checking::dump::EntryState;
 pub use super::checking::dump_blocks::DumpedBlock;
@@ -21,6 +19,8 @@ pub use super::checking::repair::repair_on;
 pub use super::checking::repair_plan::Plan;
 pub use super::checking::verify::verify_on;
 pub use super::node::wal as member;
+pub use super::system::fs;
+pub use super::types::DEFAULT_MAX_RECORD_BYTES;
 
 /// Calls `on_entry` for each entry of all segments, or of the one with base offset `only`.
 pub fn dump_index(

@@ -31,15 +31,15 @@ mod stream;
 
 use std::sync::Arc;
 
-use crate::log::base::format::frame::MIN_FRAME_BYTES;
-use crate::log::base::system::fs::StorageFile;
-use crate::log::base::types::Position;
+use crate::log::format::frame::MIN_FRAME_BYTES;
+use crate::log::system::fs::StorageFile;
+use crate::log::types::Position;
 
 pub(crate) use entry::ENTRY_BYTES;
-pub(in crate::log) use entry::{Entry, EntryBytes, count_entries, read_entry};
-pub(in crate::log) use mapped::{MappedIndex, says_synced};
-pub(in crate::log) use sparse::SparseIndex;
-pub(in crate::log) use stream::{EntryReader, EntryWriter};
+pub(super) use entry::{Entry, EntryBytes, count_entries, read_entry};
+pub(super) use mapped::{MappedIndex, says_synced};
+pub(super) use sparse::SparseIndex;
+pub(super) use stream::{EntryReader, EntryWriter};
 
 /// The index of a segment whose files are open.
 #[derive(Debug)]

@@ -6,32 +6,32 @@
 //! ```
 //!
 //! [`Log`] joins one `Writer`, which appends to the active segment, with a `View` of all segments, which readers use
-//! without a lock. Both are in the folder `single`, which has what concerns a single log. A record takes this way to
+//! without a lock. They are in the folders `writing` and `reading`. A record takes this way to
 //! the disk:
 //!
-//! 1. [`Log::append`] lets the batches of concurrent callers share one write (`single/writing/group_commit.rs`). The
+//! 1. [`Log::append`] lets the batches of concurrent callers share one write (`writing/group_commit.rs`). The
 //!    command `append` and the server gather their batches themselves, and call [`Log::append_with`].
-//! 2. `WriteGroup::add` (`single/writing/group.rs`) checks each batch, and starts a new segment if the last is full.
+//! 2. `WriteGroup::add` (`writing/group.rs`) checks each batch, and starts a new segment if the last is full.
 //!    A batch that has no company takes `append_alone` in that file instead.
-//! 3. `Writer::stage` (`single/writing/writer.rs`) gives the record its offset, and encodes its frame into a buffer
-//!    (`base/format/frame/encode.rs`). `Writer::write_staged` (`single/writing/writer/write_path.rs`) does the rest.
+//! 3. `Writer::stage` (`writing/writer.rs`) gives the record its offset, and encodes its frame into a buffer
+//!    (`format/frame/encode.rs`). `Writer::write_staged` (`writing/writer/write_path.rs`) does the rest.
 //! 4. `Store::append` writes the buffer, and `Store::sync` makes it durable if the log's `SyncPolicy` says so.
 //! 5. `MappedIndex::store` (`index/mapped.rs`) adds the record's entry to the index.
 //! 6. `Segment::publish` shows the record to readers. Only now does the append return.
 //!
 //! It comes back this way, from [`Log::read`]:
 //!
-//! 1. `View::read_stable` (`single/reading/isolation.rs`) checks that its offset is within the log's bounds.
-//! 2. `View::with_record` (`single/reading/view.rs`) picks the segment that holds the offset.
+//! 1. `View::read_stable` (`reading/isolation.rs`) checks that its offset is within the log's bounds.
+//! 2. `View::with_record` (`reading/view.rs`) picks the segment that holds the offset.
 //! 3. `Segment::with_record` asks `Index::exact` for the position, and reads the frame from the store.
-//! 4. `decode` (`base/format/frame/decode.rs`) verifies the checksum, and decodes the record.
+//! 4. `decode` (`format/frame/decode.rs`) verifies the checksum, and decodes the record.
 //! 5. `read_stable` returns a copy, unless the record belongs to a transaction that hasn't committed.
 //!
-//! [`Log::scan`] finds its first record like that, and then reads the store in order (`single/reading/scan.rs`). The
-//! command `read` scans through a `LogReader` (`handles/reader.rs`), which needs no lock on the directory.
+//! [`Log::scan`] finds its first record like that, and then reads the store in order (`reading/scan.rs`). The
+//! command `read` scans through a `LogReader` (`directory/reader.rs`), which needs no lock on the directory.
 //!
 //! Invariant: the order of an append is frame, sync, index entry, publication. So no reader sees a record before it is
-//! as durable as the policy promises. A cluster node's files differ, as `Role` in `single/writing/writer.rs` explains.
+//! as durable as the policy promises. A cluster node's files differ, as `Role` in `writing/writer.rs` explains.
 //!
 //! The log's other methods are in the folder `log`. Begin with `open.rs`, which recovers from a crash, and
 //! `removal.rs`, which removes old segments.
@@ -64,23 +64,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use self::tailing_readers::TailingReaders;
+use crate::log::catalog::{EvictionWatch, LogsFolder};
+use crate::log::format::record::{NewRecord, Record};
+use crate::log::reading::record_iter::RecordIter;
+use crate::log::reading::scan::Scan;
+use crate::log::reading::view::{LogStart, View};
+use crate::log::system::dir::LogDir;
+use crate::log::system::threading::{Mutex, MutexGuard};
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{CommitPolicy, LogConfig, LogError, Offset, Recovery, SyncPolicy};
+use crate::log::writing::background_sync::BackgroundSync;
+use crate::log::writing::batch::Append;
+use crate::log::writing::group::WriteGroup;
+use crate::log::writing::group_commit::GroupCommit;
+use crate::log::writing::writer::{Appended, WriteBuffer, Writer};
+
 pub(crate) use self::committed_log::CommittedLog;
 pub(crate) use self::outcomes::StableHold;
-use self::tailing_readers::TailingReaders;
-use crate::log::base::format::record::{NewRecord, Record};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::threading::{Mutex, MutexGuard};
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{CommitPolicy, LogConfig, LogError, Offset, Recovery, SyncPolicy};
-use crate::log::catalog::{EvictionWatch, LogsFolder};
-use crate::log::single::reading::record_iter::RecordIter;
-use crate::log::single::reading::scan::Scan;
-use crate::log::single::reading::view::{LogStart, View};
-use crate::log::single::writing::background_sync::BackgroundSync;
-use crate::log::single::writing::batch::Append;
-use crate::log::single::writing::group::WriteGroup;
-use crate::log::single::writing::group_commit::GroupCommit;
-use crate::log::single::writing::writer::{Appended, WriteBuffer, Writer};
 
 /// A log that is open for appending and reading. Threads share it by reference or in an `Arc`.
 ///

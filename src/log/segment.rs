@@ -35,6 +35,7 @@
 
 mod all_frames;
 mod batch_lookup;
+pub(super) mod bounds;
 mod known_position;
 mod lost_store;
 pub(in crate::log) mod open_files;
@@ -55,20 +56,21 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-pub(in crate::log) use self::all_frames::Item;
-pub(in crate::log) use self::known_position::{corruption, read_frame_at};
 use self::open_files::{FileSlot, OpenFiles};
 use self::own_store::FirstFrameCell;
-use crate::log::base::format::frame;
-use crate::log::base::format::pack::PackHead;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::sections::SECTION_BYTES;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::read_full;
-use crate::log::base::system::threading::AtomicU64;
-use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
+use crate::log::format::frame;
+use crate::log::format::pack::PackHead;
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::sections::SECTION_BYTES;
 use crate::log::frames::frame_error::FrameError;
 use crate::log::index::SparseIndex;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::read_full;
+use crate::log::system::threading::AtomicU64;
+use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
+
+pub(super) use self::all_frames::Item;
+pub(super) use self::known_position::{corruption, read_frame_at};
 
 /// The longest frame that is read in one call where the index says it is. A longer one has its checksum verified piece
 /// by piece first, since a damaged index could ask for any amount of memory.

@@ -12,7 +12,7 @@
 //! ```
 //!
 //! [`Store`] is the writing side, so a log has only one, for its newest segment. It knows bytes, but no records:
-//! `base/format/frame.rs` encodes and checks those. Readers need no more than the file and a position, and read a frame
+//! `format/frame.rs` encodes and checks those. Readers need no more than the file and a position, and read a frame
 //! in `segment.rs`. `docs/internals/format-segments.md` specifies the bytes.
 //!
 //! Invariants
@@ -31,9 +31,9 @@ use rustix::io::Errno;
 use tracing::info_span;
 
 use self::preallocation::Preallocation;
-use crate::log::base::system::fs::{self, StorageFile};
-use crate::log::base::system::threading::Mutex;
-use crate::log::base::types::{LogError, SPANS};
+use crate::log::system::fs::{self, StorageFile};
+use crate::log::system::threading::Mutex;
+use crate::log::types::{LogError, SPANS};
 
 /// The store of the active segment, which takes the appends.
 #[derive(Debug)]

@@ -32,7 +32,7 @@ mod listen;
 mod rejection_log;
 mod request_login;
 mod serve_connection;
-mod shutdown;
+pub(crate) mod shutdown;
 #[cfg(feature = "simulation")]
 pub(crate) mod simulation;
 

@@ -3,12 +3,12 @@
 pub use super::appends::queue::LocalLogConfig;
 pub use super::disk::{DiskUse, DiskWatch, Watermarks};
 pub use super::error::ServiceError;
-pub use super::logs::handle::LogHandle;
-pub use super::logs::packer::Packing;
-pub use super::logs::registry::LogRegistry;
+pub use super::handle::LogHandle;
+pub use super::log_set_config::LocalLogSetConfig;
 pub use super::meter::observer;
+pub use super::packer::Packing;
 pub use super::producer::Producer;
-pub use super::standalone::local_set::{LocalLogSet, LocalLogSetConfig};
+pub use super::registry::LogRegistry;
 pub use super::types::chunk::ScanLimits;
 pub use super::types::cluster::{ClusterChange, ServerInfo, ServerRole};
 pub use super::types::pending::{AppendAnswer, PendingAppend, Receipt};

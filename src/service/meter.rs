@@ -74,7 +74,7 @@ impl Meter {
     }
 
     /// The observer of a named log.
-    pub(super) fn observer(&self) -> Option<ObserverHandle> {
+    pub(crate) fn observer(&self) -> Option<ObserverHandle> {
         let log = LogMetrics::clone(self.0.as_ref()?);
         Some(ObserverHandle::new(Arc::new(MetricsObserver { log, progress: None })))
     }

@@ -3,7 +3,28 @@
 //! A program that uses the client needs only the types of records here. The rest is private.
 //!
 //! `Logs` has all logs of a server, with their cursors, and a `LogHandle` is one of them. Both serve two backends:
-//! the directory of a standalone server, which `LocalLogSet` starts, and a node of a cluster.
+//! `standalone` and `cluster`.
+//!
+//! - `logs`, `retention`, `stats`: the calls about logs and cursors, retention and metrics
+//! - `backend`, `log_copy`: what these need of a standalone server or of a node
+//! - `registry`: finds a log by its name, and rejects calls while the logs are being opened
+//! - `handle`, `search`, `times`: one log
+//! - `appends`: the queue of appends, and the decision about each
+//! - `read_permits`: limits concurrent reads, except while they wait for another machine
+//! - `expiry`: warns of records that arrive older than the retention
+//! - `packer`, `backlog`: compression and compaction, and the records that wait for them
+//! - `disk`: the watermarks for a full disk
+//! - `scrub`, `vitals`: verify the records on the disk in the background, and keep what was found
+//! - `bucket`, `cold_reads`: the backup in a bucket, eviction, and reads of evicted records
+//! - `cut`: one version of the catalog, for backups
+//! - `topics`, `restore`: the calls about all logs of a topic, and those that restore topics
+//! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
+//! - `transactions`: the transaction coordinator, with its timeouts
+//! - `access`: changes of the stored ACL rules and users, and whether this server's copy of them is current
+//! - `audit`: logs who has removed what
+//! - `rollback`: whether the previous release can still read the logs
+//! - `broker_state`: notifies when a node begins or ceases to lead
+//! - `schema_topic`, `schemas`: follow the topic `_schemas`, and decode records with its schemas
 //!
 //! Invariants
 //! - An acknowledgement means that the batch has the durability that it names. An error before the batch reaches the
@@ -16,61 +37,93 @@
 //! - No async worker waits for a disk: writes have threads of their own, and reads run on the runtime's blocking
 //!   threads.
 
-mod appends;
+mod access;
+pub(crate) mod appends;
 pub(crate) mod audit;
+mod backend;
+mod backlog;
 pub(crate) mod blocking;
-mod disk;
+mod broker_state;
+mod bucket;
+mod catalog_space;
+mod cold_reads;
+mod cut;
+pub(crate) mod disk;
 mod error;
+mod expiry;
 pub(crate) mod for_tests;
+mod groups;
+mod handle;
 pub(crate) mod kafka_settings;
-mod logs;
-mod meter;
-mod periodic;
+mod log_copy;
+mod log_set_config;
+pub(crate) mod logs;
+pub(crate) mod meter;
+pub(crate) mod packer;
+pub(crate) mod periodic;
 mod producer;
-mod standalone;
+pub(crate) mod read_permits;
+mod registry;
+mod restore;
+mod retention;
+mod rollback;
+mod schema_topic;
+mod schemas;
+mod scrub;
+mod search;
+mod stats;
+mod times;
+mod topics;
+pub(crate) mod transactions;
 mod types;
 pub(crate) mod vitals;
 
+pub(crate) use crate::bucket::Arrival;
+pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset};
+pub(crate) use crate::records::topic_rules::TopicRules;
+pub(crate) use crate::retention::Retention;
+pub(crate) use crate::retention::enforcer::{RetainedLog, timestamps_of_open};
+pub(crate) use crate::text::bucket_status::BucketStatus;
 pub(crate) use appends::append_span::AppendSpan;
 pub(crate) use appends::decision::{Append, Decision, Records};
 pub(crate) use appends::queue::LocalLogConfig;
 pub(crate) use appends::queue::{Queue, Ticket};
+pub(crate) use backend::{Backend, Limits, LogRef, LogTable, ServedLog};
+pub(crate) use backlog::Backlogs;
+pub(crate) use broker_state::{BrokerState, BrokerWatch};
+pub(crate) use bucket::evicted::{Attempt as ColdAttempt, Evicted};
+pub(crate) use bucket::operator::{fencing_problem, serve_bucket_request};
+pub(crate) use bucket::served::{BucketAction, BucketSettings, ServedBucket};
+pub(crate) use bucket::task::BucketTask;
 pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures};
 pub(crate) use disk::{DiskUse, DiskWatch, Watermarks};
 pub(crate) use error::{ErrorParts, ServiceError};
-pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, ServedLog};
-pub(crate) use logs::backlog::Backlogs;
-pub(crate) use logs::broker_state::{BrokerState, BrokerWatch};
-pub(crate) use logs::bucket::evicted::{Attempt as ColdAttempt, Evicted};
-pub(crate) use logs::bucket::operator::{fencing_problem, serve_bucket_request};
-pub(crate) use logs::bucket::served::{BucketAction, BucketSettings, ServedBucket};
-pub(crate) use logs::bucket::task::BucketTask;
-pub(crate) use logs::groups::GroupAccess;
-pub(crate) use logs::handle::LogHandle;
-pub(crate) use logs::log_copy::{LogCopy, LogWork, Reply};
-pub(crate) use logs::packer::Packing;
-pub(crate) use logs::packer::{
-    bytes_to_free_for_pack, free_bytes_for_pack, limit_of_compaction, start_packer,
-};
-pub(crate) use logs::read_permits::{ReadPermits, allow_peer_copy, wait_for_barrier};
-pub(crate) use logs::registry::LogRegistry;
-pub(crate) use logs::registry::{Queued, SubmitError};
-pub(crate) use logs::retention::start_retention;
-pub(crate) use logs::schema_topic::{Schemas, Snapshot};
-pub(crate) use logs::schemas::Decoder;
-pub(crate) use logs::scrub::ScrubThread;
-pub(crate) use logs::scrub::recheck::{check_again, disown_foreign_stores};
-pub(crate) use logs::search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};
-pub(crate) use logs::service::Logs;
-pub(crate) use logs::stats::export as export_logs;
-pub(crate) use logs::times::{end_at_time, end_of_search, end_of_span, truncation_point};
-pub(crate) use logs::transactions::IdLock;
-pub(crate) use logs::transactions::coordinator::TransactionCoordinator;
+pub(crate) use groups::GroupAccess;
+pub(crate) use handle::LogHandle;
+pub(crate) use log_copy::{LogCopy, LogWork, Reply};
+pub(crate) use log_set_config::LocalLogSetConfig;
+pub(crate) use logs::Logs;
 pub(crate) use meter::observer;
 pub(crate) use meter::{AppendStats, Meter};
+pub(crate) use packer::Packing;
+pub(crate) use packer::{
+    bytes_to_free_for_pack, free_bytes_for_pack, limit_of_compaction, start_packer,
+};
 pub(crate) use periodic::Background;
 pub(crate) use producer::Producer;
-pub(crate) use standalone::local_set::{LocalLogSet, LocalLogSetConfig};
+pub(crate) use read_permits::{ReadPermits, allow_peer_copy, wait_for_barrier};
+pub(crate) use registry::LogRegistry;
+pub(crate) use registry::{Queued, SubmitError};
+pub(crate) use retention::start_retention;
+pub(crate) use schema_topic::{Schemas, Snapshot};
+pub(crate) use schemas::Decoder;
+pub(crate) use scrub::ScrubThread;
+pub(crate) use scrub::recheck::{check_again, disown_foreign_stores};
+pub(crate) use search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};
+pub(crate) use stats::export as export_logs;
+pub(crate) use times::{end_at_time, end_of_search, end_of_span, truncation_point};
+pub(crate) use transactions::IdLock;
+pub(crate) use transactions::coordinator::TransactionCoordinator;
 pub(crate) use types::chunk::ScanLimits;
 pub use types::chunk::{Chunk, Missing};
 pub(crate) use types::cluster::{BrokerInfo, KafkaAddresses};
@@ -80,11 +133,3 @@ pub(crate) use types::pending::{AppendAnswer, PendingAppend, Receipt};
 pub(crate) use types::progress::ProgressNote;
 pub(crate) use types::record::BatchSize;
 pub use types::record::{Batch, NewRecord, Record};
-
-pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset};
-
-pub(crate) use crate::bucket::Arrival;
-pub(crate) use crate::records::topic_rules::TopicRules;
-pub(crate) use crate::retention::Retention;
-pub(crate) use crate::retention::enforcer::{RetainedLog, timestamps_of_open};
-pub(crate) use crate::text::bucket_status::BucketStatus;

@@ -7,9 +7,10 @@ use futures_util::future::BoxFuture;
 
 use crate::log::{DEFAULT_MAX_RECORD_BYTES, Durability, Log, LogError, Offset};
 use crate::service::{
-    Append, AppendAnswer, Batch, Chunk, Evicted, LocalLogSet, LogCopy, LogDetails, LogHandle,
-    LogInfo, LogWork, Meter, PendingAppend, Reply, ScanLimits, ServiceError,
+    Append, AppendAnswer, Batch, Chunk, Evicted, LogCopy, LogDetails, LogHandle, LogInfo, LogWork,
+    Meter, PendingAppend, Reply, ScanLimits, ServiceError,
 };
+use crate::standalone::LocalLogSet;
 
 /// A log that stores nothing, and claims to have one record. Every read fails.
 pub struct FakeLog {

@@ -32,6 +32,11 @@ pub mod service {
 }
 
 #[cfg(feature = "program")]
+pub mod standalone {
+    pub use crate::standalone::*;
+}
+
+#[cfg(feature = "program")]
 pub mod security {
     pub use crate::security::for_tests::*;
     pub use crate::security::*;

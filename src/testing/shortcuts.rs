@@ -12,9 +12,10 @@ use crate::security::{
     AccessList, AccessListConfig, AccessListError, AclLimits, KeyError, TokenConfig, Verifier,
 };
 use crate::service::{
-    Append, Batch, ClusterChange, ClusterInfo, LocalLogSet, LogHandle, LogRegistry, Logs,
-    PendingAppend, Producer, Records, ServiceError,
+    Append, Batch, ClusterChange, ClusterInfo, LogHandle, LogRegistry, Logs, PendingAppend,
+    Producer, Records, ServiceError,
 };
+use crate::standalone::LocalLogSet;
 use crate::telemetry::Metrics;
 
 impl LogHandle {

@@ -5,7 +5,8 @@ use std::net::TcpStream;
 
 use proglog::log::SyncPolicy;
 use proglog::testing::server::{self, Listeners, ServerConfig};
-use proglog::testing::service::{LocalLogSet, LogRegistry};
+use proglog::testing::service::LogRegistry;
+use proglog::testing::standalone::LocalLogSet;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 

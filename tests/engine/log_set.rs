@@ -13,7 +13,8 @@ use proglog::log::{
     Offset, SyncPolicy,
 };
 use proglog::testing::private_methods::*;
-use proglog::testing::service::{LocalLogSet, LocalLogSetConfig};
+use proglog::testing::service::LocalLogSetConfig;
+use proglog::testing::standalone::LocalLogSet;
 
 use crate::disk::{Call, Disk, Fault};
 use crate::power_cuts::for_each_outcome;

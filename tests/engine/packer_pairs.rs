@@ -1,4 +1,4 @@
-//! Each pair of the packer, retention, the disk watermarks and holds, as `service/logs/packer.rs` lists them.
+//! Each pair of the packer, retention, the disk watermarks and holds, as `service/packer.rs` lists them.
 //!
 //! A pass is held when it syncs its temporary file. The watermarks see a disk of [`DISK_BYTES`].
 
@@ -12,9 +12,10 @@ use std::time::Duration;
 use proglog::log::{CursorUpdate, Expected, Header, Log, LogConfig, LogName, LogSettings, Offset};
 use proglog::testing::private_methods::*;
 use proglog::testing::service::{
-    Batch, DiskUse, DiskWatch, LocalLogSet, LocalLogSetConfig, LogHandle, NewRecord, ScanLimits,
-    ServiceError, Watermarks,
+    Batch, DiskUse, DiskWatch, LocalLogSetConfig, LogHandle, NewRecord, ScanLimits, ServiceError,
+    Watermarks,
 };
+use proglog::testing::standalone::LocalLogSet;
 
 use crate::disk::Disk;
 use crate::disk_call::Call;

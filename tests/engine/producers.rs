@@ -7,9 +7,9 @@ use proglog::log::{Log, LogConfig, LogName, LogSettings, Offset, SyncPolicy};
 use proglog::testing::log::fs::{FileSystem, OsFileSystem};
 use proglog::testing::private_methods::*;
 use proglog::testing::service::{
-    Batch, LocalLogSet, LocalLogSetConfig, NewRecord, PendingAppend, Producer, Receipt,
-    ServiceError,
+    Batch, LocalLogSetConfig, NewRecord, PendingAppend, Producer, Receipt, ServiceError,
 };
+use proglog::testing::standalone::LocalLogSet;
 use tokio::runtime::Runtime;
 
 use crate::disk::{Call, Disk, Fault};

@@ -11,8 +11,9 @@ use proglog::log::{
 use proglog::testing::log::fs::{FileSystem, OsFileSystem};
 use proglog::testing::private_methods::*;
 use proglog::testing::service::{
-    Batch, LocalLogSet, LocalLogSetConfig, LogHandle, NewRecord, Producer, ServiceError,
+    Batch, LocalLogSetConfig, LogHandle, NewRecord, Producer, ServiceError,
 };
+use proglog::testing::standalone::LocalLogSet;
 use tokio::runtime::Runtime;
 
 use crate::disk::{Disk, Fault};

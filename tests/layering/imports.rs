@@ -8,32 +8,44 @@ use super::source::Source;
 const LOOSE: &str = "";
 
 /// The parts of `log`, each of which may import only those before it.
-const PARTS_OF_LOG: [&str; 12] = [
-    "base", "store", "index", "frames", "segment", "single", "catalog", "checking", "log",
-    "handles", "copies", "node",
+const PARTS_OF_LOG: [&str; 19] = [
+    "types",
+    "system",
+    "format",
+    "raft",
+    "store",
+    "index",
+    "frames",
+    "segment",
+    "transactions",
+    "reading",
+    "opening",
+    "writing",
+    "packing",
+    "catalog",
+    "checking",
+    "log",
+    "directory",
+    "copies",
+    "node",
 ];
 
+/// The parts of `log` that may not import a part, although it comes before them.
+const APART_IN_LOG: [(&str, &str); 4] =
+    [("format", "system"), ("writing", "opening"), ("packing", "opening"), ("packing", "writing")];
+
 /// What each folder of another layer may import from the rest of that layer. A folder with folders is a layer, too.
-const FOLDERS: [(&str, &str, &[&str]); 36] = [
-    ("log::base", "types", &[]),
-    ("log::base", "system", &["types"]),
-    ("log::base", "format", &["types"]),
-    ("log::base", "raft", &["types", "system", "format"]),
-    ("log::single", "transactions", &[]),
-    ("log::single", "reading", &["transactions"]),
-    ("log::single", "opening", &[LOOSE, "transactions", "reading"]),
-    ("log::single", "writing", &[LOOSE, "transactions", "reading"]),
-    ("log::single", "packing", &["transactions", "reading"]),
+const FOLDERS: [(&str, &str, &[&str]); 27] = [
     ("service", "error", &[]),
     ("service", "kafka_settings", &[]),
     ("service", "audit", &["error"]),
     ("service", "disk", &["error"]),
     ("service", "types", &["error", "disk"]),
     ("service", "meter", &["error", "types"]),
-    ("service", "appends", &[LOOSE, "error", "types"]),
-    ("service", "logs", &[LOOSE, "error", "audit", "disk", "types", "meter", "appends"]),
-    ("service", "standalone", &[LOOSE, "error", "disk", "types", "meter", "appends", "logs"]),
-    ("service::standalone", "local", &[]),
+    ("service", "blocking", &["error"]),
+    ("service", "producer", &["error", "types"]),
+    ("service", "appends", &["error", "types", "producer"]),
+    ("standalone", "local", &[]),
     ("cluster", "runtime", &[]),
     ("cluster", "peers", &["runtime"]),
     ("cluster", "raft", &["runtime", "peers"]),
@@ -183,7 +195,8 @@ pub(crate) fn upward(imports: &Imports) -> Vec<String> {
         for (module, imported) in imports.iter().filter(|(module, _)| is_in(module, &path)) {
             for target in imported.iter().filter(|target| is_in(target, layer)) {
                 let folder = folder_of(target);
-                if folder != own && !allowed.contains(&folder) {
+                let is_apart = layer == "log" && APART_IN_LOG.contains(&(own, folder));
+                if is_apart || (folder != own && !allowed.contains(&folder)) {
                     violations.push(format!("{module} must not import {target}"));
                 }
             }
@@ -221,26 +234,25 @@ pub(crate) fn cycles(imports: &Imports) -> Vec<String> {
 fn cycles_and_upward_imports_are_found() {
     let source = |path: &str, text: &str| Source::new(path, text);
     let sources = [
-        source("log/mod.rs", "pub use base::Offset;"),
-        source("log/base/mod.rs", "pub use offset::Offset;"),
-        source("log/base/offset.rs", "use std::fmt;"),
-        source("log/single/writing/group.rs", "use crate::log::{Offset, single::reading::view};"),
+        source("log/mod.rs", "pub use types::Offset;"),
+        source("log/mod.rs", "pub use offset::Offset;"),
+        source("log/types/offset.rs", "use std::fmt;"),
+        source("log/writing/group.rs", "use crate::log::{Offset, reading::view};"),
         source(
-            "log/single/reading/view.rs",
-            "use super::scan::{self, Scan}; mod tests { use crate::log::single::writing::group; }",
+            "log/reading/view.rs",
+            "use super::scan::{self, Scan}; mod tests { use crate::log::writing::group; }",
         ),
-        source("log/single/reading/scan.rs", "use crate::log::base::Offset;"),
+        source("log/reading/scan.rs", "use crate::log::types::Offset;"),
     ];
     assert_eq!(upward(&imports(&sources)), [""; 0]);
     assert_eq!(cycles(&imports(&sources)), [""; 0]);
     let mut with_cycle = sources;
-    with_cycle[5] = source("log/single/reading/scan.rs", "fn f() { super::view::g() }");
+    with_cycle[5] = source("log/reading/scan.rs", "fn f() { super::view::g() }");
     assert_eq!(cycles(&imports(&with_cycle)).len(), 3, "view, scan, and group above them");
-    with_cycle[5] =
-        source("log/single/reading/scan.rs", "use crate::log::{Offset, single::writing::{group}};");
+    with_cycle[5] = source("log/reading/scan.rs", "use crate::log::{Offset, writing::{group}};");
     assert_eq!(
         upward(&imports(&with_cycle)),
-        ["log::single::reading::scan must not import log::single::writing::group"]
+        ["log::reading::scan must not import log::writing::group"]
     );
 }
 

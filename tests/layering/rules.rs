@@ -3,7 +3,7 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings, besides `error`, `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 23] = [
+const LAYERS: [(&str, &[&str]); 24] = [
     ("error", &[]),
     ("locks", &[]),
     ("platform", &[]),
@@ -34,6 +34,7 @@ const LAYERS: [(&str, &[&str]); 23] = [
         ],
     ),
     ("registry", &["service", "decoding", "log", "security", "telemetry"]),
+    ("standalone", &["service", "retention", "log", "text", "wire", "telemetry"]),
     ("cluster", &["service", "bucket", "log", "text", "wire", "security", "telemetry", "net"]),
     (
         "server",
@@ -75,6 +76,7 @@ const LAYERS: [(&str, &[&str]); 23] = [
             "server",
             "client",
             "cluster",
+            "standalone",
             "service",
             "bucket",
             "decoding",
@@ -96,6 +98,7 @@ const LAYERS: [(&str, &[&str]); 23] = [
             "server",
             "client",
             "cluster",
+            "standalone",
             "service",
             "log",
             "wire",
@@ -183,7 +186,7 @@ fn heads(source: &Source, at: usize) -> Vec<&str> {
 }
 
 pub(crate) fn file_system_calls(source: &Source) -> Vec<String> {
-    let exempt = source.module().starts_with(&["log", "base", "system", "fs"]);
+    let exempt = source.module().starts_with(&["log", "system", "fs"]);
     if exempt || !source.path.starts_with("log/") {
         return Vec::new();
     }
@@ -209,8 +212,8 @@ fn is_in_path(source: &Source, at: usize) -> bool {
 
 pub(crate) fn unsafe_code(source: &Source) -> Vec<String> {
     const UNSAFE: [&str; 5] = [
-        "log/base/system/mmap.rs",
-        "log/base/format/checksum/lanes.rs",
+        "log/system/mmap.rs",
+        "log/format/checksum/lanes.rs",
         "platform/libc_calls.rs",
         "platform/file_limit.rs",
         "main.rs",
@@ -329,7 +332,7 @@ fn each_call_of_the_file_system_is_found() {
         "use std::os::unix::fs::X;",
     ] {
         assert_eq!(file_system_calls(&Source::new("log/store.rs", text)).len(), 1, "{text}");
-        assert_eq!(file_system_calls(&Source::new("log/base/system/fs.rs", text)), [""; 0]);
+        assert_eq!(file_system_calls(&Source::new("log/system/fs.rs", text)), [""; 0]);
         assert_eq!(file_system_calls(&Source::new("cli/append.rs", text)), [""; 0]);
     }
     let own = Source::new("log/store.rs", "use std::io; use super::fs::File; fn f() { fs::g() }");
@@ -354,7 +357,7 @@ fn foreign_crates_are_found() {
 #[test]
 fn unsafe_code_and_missing_sentences_are_found() {
     assert_eq!(unsafe_code(&Source::new("log/fs.rs", "fn f() { unsafe { g() } }")).len(), 1);
-    assert_eq!(unsafe_code(&Source::new("log/base/system/mmap.rs", "unsafe {}")), [""; 0]);
+    assert_eq!(unsafe_code(&Source::new("log/system/mmap.rs", "unsafe {}")), [""; 0]);
     assert!(missing_file_doc(&Source::new("log/fs.rs", "// What?\n")).is_some());
     assert!(missing_file_doc(&Source::new("log/fs.rs", "//! What.\n")).is_none());
 }

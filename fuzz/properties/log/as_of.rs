@@ -2,8 +2,8 @@
 //!
 //! The library compiles this file as a module of its log, since the codec is private to that.
 
-use crate::log::base::format::checksum;
 use crate::log::copies::backup::as_of::AsOf;
+use crate::log::format::checksum;
 
 /// Takes `bytes` as a whole file, and as the lines of one with a valid checksum.
 ///

@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
-use crate::log::base::types::Offset;
 use crate::log::catalog::ObjectId;
 use crate::log::copies::bucket::{Increment, Key, Manifest, PackReader, Root};
 use crate::log::fuzzing::catalog::as_item;
+use crate::log::types::Offset;
 
 /// The id of the golden manifest and increment.
 const ID: ObjectId = ObjectId { cycle: 7, random: 0xabc };

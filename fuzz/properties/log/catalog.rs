@@ -3,11 +3,11 @@
 //!
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
-use crate::log::base::format::checksum;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::members::{ClassicSubscription, StoredGroup};
 use crate::log::catalog::tail::replay;
 use crate::log::copies::restore::Chunk;
+use crate::log::format::checksum;
 use crate::log::node::replica::{Checkpoint, Command, EntryKind, Round, WalEntry};
 use crate::log::producers::file::SavedTable;
 use crate::log::{Catalog, LogName};

@@ -2,12 +2,12 @@
 //!
 //! The library compiles this file as a module of its log, since the functions for frames are private to that.
 
-use crate::log::base::format::frame::{self, PREFIX_BYTES, Stamp, TransactionHint};
-use crate::log::base::format::frame_search::find_head;
-use crate::log::base::format::headers::Header;
-use crate::log::base::format::protobuf::Fields;
-use crate::log::base::format::record::{NewRecord, Record, RecordRef, TYPE_LOST};
-use crate::log::base::types::Offset;
+use crate::log::format::frame::{self, PREFIX_BYTES, Stamp, TransactionHint};
+use crate::log::format::frame_search::find_head;
+use crate::log::format::headers::Header;
+use crate::log::format::protobuf::Fields;
+use crate::log::format::record::{NewRecord, Record, RecordRef, TYPE_LOST};
+use crate::log::types::Offset;
 
 /// Takes `bytes` as a whole frame, as the payload of a frame of the Go original, and as the fields of
 /// one of ours: each that decodes has to be what a writer would have written.
@@ -35,7 +35,7 @@ fn with_prefix(payload: &[u8]) -> Vec<u8> {
 pub(super) fn sealed(fields: &[u8]) -> Vec<u8> {
     let mut frame = with_prefix(&[fields, &[0x7D, 0, 0, 0, 0]].concat());
     let covered = frame.len() - 4;
-    let checksum = crate::log::base::format::checksum::of(&frame[..covered]);
+    let checksum = crate::log::format::checksum::of(&frame[..covered]);
     frame[covered..].copy_from_slice(&checksum.to_le_bytes());
     frame
 }

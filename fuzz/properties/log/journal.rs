@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::catalog::as_item;
-use crate::log::base::raft::{ControlLog, Journal, Keep, RaftDir};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::OsFileSystem;
+use crate::log::raft::{ControlLog, Journal, Keep, RaftDir};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::OsFileSystem;
 
 /// Splits `bytes` into pieces, each after a byte with its length. Also returns the rest, which a length of 0 begins.
 pub(super) fn pieces(mut bytes: &[u8]) -> (Vec<&[u8]>, &[u8]) {

@@ -2,9 +2,9 @@
 //!
 //! The library compiles this file as a module of its log, since the codec is private to that.
 
-use crate::log::base::types::Offset;
 use crate::log::fuzzing::catalog::as_item;
-use crate::log::single::transactions::Outcomes;
+use crate::log::transactions::Outcomes;
+use crate::log::types::Offset;
 
 /// Takes `bytes` as a whole file, and as the message in one with a valid checksum.
 ///

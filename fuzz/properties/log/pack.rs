@@ -2,13 +2,13 @@
 //!
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
-use crate::log::base::format::checksum;
-use crate::log::base::format::columns::Part;
-use crate::log::base::format::pack::{
+use crate::log::format::checksum;
+use crate::log::format::columns::Part;
+use crate::log::format::pack::{
     BlockHeader, BlockKind, MAX_DECODED_BYTES, PackHead, claimed_position,
 };
-use crate::log::base::types::{CorruptReason, Offset};
 use crate::log::segment::pack::block::Block;
+use crate::log::types::{CorruptReason, Offset};
 
 /// Takes `bytes` as a frame of a pack, as they are and with a valid checksum in place of their last four.
 ///

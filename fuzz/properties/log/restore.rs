@@ -11,14 +11,14 @@ use std::path::Path;
 use super::catalog::as_item;
 use super::frame::sealed;
 use super::journal::pieces;
-use crate::log::base::format::frame;
-use crate::log::base::format::message::MessageReader;
-use crate::log::base::format::pack::split_frame;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::catalog::{Change, Extent, LogEntry, LogSettings};
 use crate::log::copies::promotion_plan::PromotionPlan;
 use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
+use crate::log::format::frame;
+use crate::log::format::message::MessageReader;
+use crate::log::format::pack::split_frame;
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::{Log, LogConfig, LogId, Offset, SyncPolicy};
 

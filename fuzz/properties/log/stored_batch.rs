@@ -2,10 +2,10 @@
 //!
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
-use crate::log::base::format::pack::split_frame;
-use crate::log::base::format::stored_batch::{MAX_EXPANDED_BYTES, StorableRecords, StoredFrame};
-use crate::log::base::format::{checksum, frame};
-use crate::log::base::types::Offset;
+use crate::log::format::pack::split_frame;
+use crate::log::format::stored_batch::{MAX_EXPANDED_BYTES, StorableRecords, StoredFrame};
+use crate::log::format::{checksum, frame};
+use crate::log::types::Offset;
 
 /// Takes `bytes` as a frame, as they are and with a valid checksum in place of their last four.
 ///

@@ -27,10 +27,10 @@ pub(crate) enum LogFormat {
 }
 
 /// The target of the log's messages about recovery.
-pub(crate) const RECOVERY: &str = "proglog::log::single::opening";
+pub(crate) const RECOVERY: &str = "proglog::log::opening";
 
 /// The target of a server's warnings that a rollback is no longer possible.
-pub(crate) const ROLLBACK: &str = "proglog::service::logs::rollback";
+pub(crate) const ROLLBACK: &str = "proglog::service::rollback";
 
 /// The targets of libraries whose messages are about their own parts. What users have to know, proglog says.
 const LIBRARIES: [&str; 2] = ["openraft", "h2"];

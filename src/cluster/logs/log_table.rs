@@ -12,7 +12,7 @@ use crate::cluster::health::monitor::Health;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::runtime::machine::{may_sleep, now_us};
 use crate::locks::Mutex;
-use crate::log::handles::open_logs::LogFiles;
+use crate::log::directory::open_logs::LogFiles;
 use crate::log::node::replica::{AppliedLog, Replica};
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,

@@ -9,9 +9,9 @@ use super::file::CatalogFile;
 use super::folder::LogsFolder;
 use super::state::Catalog;
 use crate::locks::Mutex;
-use crate::log::base::system::dir::{LogDir, RAFT_DIR};
-use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::LogError;
+use crate::log::system::dir::{LogDir, RAFT_DIR};
+use crate::log::system::fs::{self, Access};
+use crate::log::types::LogError;
 
 const N_FILES: u64 = 16;
 

@@ -12,10 +12,10 @@ use std::ops::Range;
 use rpds::RedBlackTreeMapSync;
 
 use super::waiting::Waiting;
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::types::{LogId, Offset};
-use crate::log::single::reading::segment_size::share;
-use crate::log::single::reading::view::SegmentInfo;
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::reading::segment_size::share;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::types::{LogId, Offset};
 
 /// The state of one log before its packs had counts.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,8 +4,8 @@
 use std::fmt;
 use std::ops::Range;
 
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::types::{LogId, Offset};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::types::{LogId, Offset};
 
 /// The most attempts that a catalog remembers.
 const MAX_ATTEMPTS: usize = 64;

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{Access, FileId, StorageFile};
-use crate::log::base::types::LogError;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{Access, FileId, StorageFile};
+use crate::log::types::LogError;
 
 /// The content of a file that is only ever replaced as a whole. It is read again only after that.
 #[derive(Debug)]

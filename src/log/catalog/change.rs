@@ -14,8 +14,8 @@ use super::members::GENERATION_FLOOR;
 use super::settings::{LogSettings, SettingsChange};
 use super::successor::Successor;
 use super::transaction::{TransactionChange, TransactionState};
-use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
-use crate::log::single::transactions::NumberEdit;
+use crate::log::transactions::NumberEdit;
+use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// A change of the catalog. It names a log by name and id, so that it never reaches a re-created one.
 #[derive(Clone, Debug)]

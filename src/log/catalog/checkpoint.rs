@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::codec::{self, repeated};
 use super::state::Catalog;
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::raft::{Boundary, RaftDir};
-use crate::log::base::types::{EntryId, LogError, LogId, Offset};
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::raft::{Boundary, RaftDir};
+use crate::log::types::{EntryId, LogError, LogId, Offset};
 
 const KIND: FileKind = FileKind::Checkpoint;
 

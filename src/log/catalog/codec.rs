@@ -8,7 +8,6 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use self::fields::text;
-pub(in crate::log) use self::fields::{read_name, repeated};
 use self::transactions::{read_states, write_states};
 use super::access;
 use super::baseline::Baselines;
@@ -19,11 +18,13 @@ use super::entry::LogEntry;
 use super::feature::{Flag, StoredFeature};
 use super::settings::{LogSettings, SettingKey, SettingsChange};
 use super::state::Catalog;
-use crate::log::base::format::batch_codec::BatchCodec;
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::types::{LogError, LogId, Offset};
-use crate::log::single::transactions::{read_numbers, write_numbers};
+use crate::log::format::batch_codec::BatchCodec;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::transactions::{read_numbers, write_numbers};
+use crate::log::types::{LogError, LogId, Offset};
+
+pub(in crate::log) use self::fields::{read_name, repeated};
 
 /// The field with a log's cursors. It lies between the fields of the log's settings.
 const CURSORS_FIELD: u8 = 7;

@@ -11,9 +11,9 @@ use super::entry::LogEntry;
 use super::settings::{LogSettings, SettingKey};
 use super::state::Catalog;
 use super::status::LogSummary;
-use crate::log::base::format::batch_codec::BatchCodec;
-use crate::log::base::format::checksum;
-use crate::log::base::types::{LogId, LogName};
+use crate::log::format::batch_codec::BatchCodec;
+use crate::log::format::checksum;
+use crate::log::types::{LogId, LogName};
 
 /// The bits of a new log's id that are those of its name's checksum. A random id of an older version has them, too,
 /// once in 16 million. Unlike a constant, a checksum leaves the ids of different logs as unlikely to collide as before.

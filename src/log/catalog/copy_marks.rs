@@ -3,10 +3,10 @@
 use std::io::ErrorKind;
 
 use super::folder::LogsFolder;
-use crate::log::base::format::item::FileKind;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
-use crate::log::base::types::LogError;
+use crate::log::format::item::FileKind;
+use crate::log::raft::RaftDir;
+use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
+use crate::log::types::LogError;
 
 /// The only mark of a copy, in which it also states its time. `backup-id` is none: a backup that was served keeps it.
 pub(in crate::log) const AS_OF_FILE: &str = "as-of";

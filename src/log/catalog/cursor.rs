@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::log::base::types::{CatalogError, Offset};
+use crate::log::types::{CatalogError, Offset};
 
 const MAX_NAME_BYTES: usize = 255;
 const MAX_NOTE_BYTES: usize = 4096;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use rpds::RedBlackTreeMapSync;
 
 use super::settings::{LogSettings, SettingKey, SettingsChange};
-use crate::log::base::format::batch_codec::BatchCodec;
+use crate::log::format::batch_codec::BatchCodec;
 
 /// An upper bound on the encoding of a definition without its texts, and of each text without its name and value.
 const OVERHEAD_BYTES: u64 = 12;
@@ -228,9 +228,9 @@ impl Definition {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::base::types::{CatalogError, LogId, LogName};
     use crate::log::catalog::change::Change;
     use crate::log::catalog::state::Catalog;
+    use crate::log::types::{CatalogError, LogId, LogName};
 
     #[test]
     fn only_a_retention_limit_may_use_the_reserve_of_the_catalog() {

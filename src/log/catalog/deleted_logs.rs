@@ -9,8 +9,8 @@ use std::path::PathBuf;
 
 use super::change::Change;
 use super::folder::LogsFolder;
-use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::{LogError, LogId};
+use crate::log::system::fs::{self, Access};
+use crate::log::types::{LogError, LogId};
 
 const FILE: &str = "deleted-logs";
 
@@ -115,9 +115,9 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::log::base::simulated::random::Random;
-    use crate::log::base::system::dir::LogDir;
-    use crate::log::base::system::fs::OsFileSystem;
+    use crate::log::system::dir::LogDir;
+    use crate::log::system::fs::OsFileSystem;
+    use crate::log::system::simulated::random::Random;
 
     fn folder_in(dir: &tempfile::TempDir) -> LogsFolder {
         let folder = LogsFolder::of(&LogDir::open(Arc::new(OsFileSystem), dir.path()).unwrap());

@@ -1,14 +1,15 @@
 //! The catalog's entry for one log.
 
+use std::ops::Range;
+
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::bucket::Eviction;
 use super::cursor::Cursor;
 use super::definition::Definition;
 use super::settings::LogSettings;
-use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
-use crate::log::single::transactions::Numbers;
-use std::ops::Range;
+use crate::log::transactions::Numbers;
+use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// A log in the [`Catalog`](super::Catalog).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

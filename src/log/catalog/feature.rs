@@ -6,8 +6,8 @@ use std::fmt;
 use std::ops::RangeBounds;
 
 use super::release::Release;
-use crate::log::base::format::message::{DecodeError, MessageReader, MessageWriter};
-use crate::log::base::format::stored_batch::BatchKind;
+use crate::log::format::message::{DecodeError, MessageReader, MessageWriter};
+use crate::log::format::stored_batch::BatchKind;
 
 /// Something on a disk or in a bucket that older releases can't read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

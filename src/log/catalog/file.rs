@@ -25,11 +25,11 @@ use super::state::Catalog;
 use super::tail;
 use super::version::Version;
 use crate::locks::{Mutex, MutexGuard};
-use crate::log::base::format::item::FileKind;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::{LogDir, RAFT_DIR};
-use crate::log::base::system::fs::{Access, DirLock, LockKind, StorageFile};
-use crate::log::base::types::{CatalogError, LogError, LogId};
+use crate::log::format::item::FileKind;
+use crate::log::raft::RaftDir;
+use crate::log::system::dir::{LogDir, RAFT_DIR};
+use crate::log::system::fs::{Access, DirLock, LockKind, StorageFile};
+use crate::log::types::{CatalogError, LogError, LogId};
 
 /// How long a change waits for other processes' changes, and how often it tries the lock.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use crate::log::base::system::dir::{LOGS_DIR, LogDir};
-use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::{LogError, LogId, LogName, Offset};
+use crate::log::system::dir::{LOGS_DIR, LogDir};
+use crate::log::system::fs::{self, Access};
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// How much of a log's name its directory has, so that suffixes fit into the 255 bytes of a file name.
 const MAX_PREFIX_BYTES: usize = 200;

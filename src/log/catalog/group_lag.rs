@@ -11,7 +11,7 @@ use super::group_status::{
 };
 use super::state::Catalog;
 use super::topic::count_partitions;
-use crate::log::base::types::{CatalogError, GapList, LogError, LogName, Offset};
+use crate::log::types::{CatalogError, GapList, LogError, LogName, Offset};
 
 /// Finds the offsets of a log, and the gaps among them.
 type OffsetsOf<'a> = &'a dyn Fn(&LogEntry) -> Result<(Range<Offset>, GapList), LogError>;

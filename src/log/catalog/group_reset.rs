@@ -6,7 +6,7 @@ use super::change::{Change, GroupChange};
 use super::entry::LogEntry;
 use super::group_status::{GroupReset, PartitionReset, ResetOptions, ResetTo};
 use super::state::Catalog;
-use crate::log::base::types::{CatalogError, GapList, LogId, LogName, Offset};
+use crate::log::types::{CatalogError, GapList, LogId, LogName, Offset};
 
 /// A reset whose offsets are being looked up.
 pub(crate) struct ResetPlan<'a> {

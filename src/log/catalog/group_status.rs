@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::base::types::{GapList, Offset};
+use crate::log::types::{GapList, Offset};
 
 /// A consumer group in a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

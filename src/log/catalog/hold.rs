@@ -1,8 +1,8 @@
 //! A hold: retention and truncation keep the records that a holding cursor hasn't read, up to a limit.
 
-use crate::log::base::types::{LogError, Offset};
-use crate::log::single::reading::segment_size::SegmentSize;
-use crate::log::single::reading::view::SegmentInfo;
+use crate::log::reading::segment_size::SegmentSize;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::types::{LogError, Offset};
 
 /// The default limit on what holds keep of a log, so that a dead consumer can't fill the disk.
 pub(crate) const DEFAULT_HOLD_BYTES: u64 = 10 << 30;

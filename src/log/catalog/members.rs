@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::log::base::types::LogId;
+use crate::log::types::LogId;
 
 /// The coordinator's generation floor is stored as a group of this name, without members.
 pub(crate) const GENERATION_FLOOR: &str = "__proglog_generation_floor";

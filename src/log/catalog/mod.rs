@@ -68,13 +68,13 @@ pub(crate) use bucket::{BucketState, Eviction, ObjectId};
 pub(crate) use change::{Change, Edit, GroupChange, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
 pub(crate) use compression::TopicCompression;
-pub(in crate::log) use copy_marks::AS_OF_FILE;
+pub(super) use copy_marks::AS_OF_FILE;
 pub use cursor::{Cursor, CursorUpdate, Expected};
 pub(crate) use definition::{Definition, DefinitionChange, TimeRules};
 pub use entry::LogEntry;
 pub(crate) use feature::StoredFeature;
 pub(crate) use file::{CatalogFile, Changed};
-pub(in crate::log) use folder::LogsFolder;
+pub(super) use folder::LogsFolder;
 pub(crate) use group_lag::GroupReader;
 pub(crate) use group_reset::{Destination, ResetPlan};
 pub(crate) use group_status::{
@@ -82,7 +82,7 @@ pub(crate) use group_status::{
 };
 pub use group_status::{GroupReset, GroupStatus, ResetOptions, ResetTo};
 pub(crate) use hold::{DEFAULT_HOLD_BYTES, counted_for_hold, held_before};
-pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
+pub(super) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
 pub(crate) use release::Release;
 pub(crate) use removal::{RemovalFacts, RemovalKind, RemovalPlan};
 pub use settings::LogSettings;

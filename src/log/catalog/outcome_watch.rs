@@ -16,13 +16,13 @@ use super::entry::LogEntry;
 use super::file::CatalogFile;
 use super::folder::LogsFolder;
 use super::state::Catalog;
-use crate::log::base::format::item::FileKind;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, LogId, LogName, Offset};
-use crate::log::single::reading::outcome_sources::OutcomeSources;
-use crate::log::single::reading::view::LogStart;
-use crate::log::single::transactions::{Numbers, OUTCOMES_FILE};
+use crate::log::format::item::FileKind;
+use crate::log::raft::RaftDir;
+use crate::log::reading::outcome_sources::OutcomeSources;
+use crate::log::reading::view::LogStart;
+use crate::log::system::dir::LogDir;
+use crate::log::transactions::{Numbers, OUTCOMES_FILE};
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The catalog of a directory, which the readers of all its logs share.
 #[derive(Debug)]

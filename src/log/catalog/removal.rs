@@ -5,8 +5,8 @@
 
 use super::hold::held_before;
 use super::{Change, Eviction, LogEntry};
-use crate::log::base::types::{LogError, Offset};
-use crate::log::single::reading::view::SegmentInfo;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::types::{LogError, Offset};
 
 /// A smaller active segment stays although all its records are deleted. Kafka Streams deletes up to the end twice a
 /// minute, and starting a new segment takes several syncs.

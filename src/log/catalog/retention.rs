@@ -5,7 +5,7 @@ use super::settings::{LogSettings, SettingKey};
 use super::state::Catalog;
 use super::status::LogSummary;
 use super::waiting::Waiting;
-use crate::log::base::types::{LogId, LogName};
+use crate::log::types::{LogId, LogName};
 
 impl LogSettings {
     /// Only those retention settings that remove records. `None` if there are none.

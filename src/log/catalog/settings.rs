@@ -3,7 +3,7 @@
 use std::ops::{Index, IndexMut};
 use std::time::Duration;
 
-use crate::log::base::types::{CatalogError, ConfigError, LogConfig};
+use crate::log::types::{CatalogError, ConfigError, LogConfig};
 
 /// The largest segment that suits a size limit. A log can stay between seven eighths of its limit and the limit only if
 /// each segment takes at most an eighth. Half of that is left for the index and for a batch that overshoots.

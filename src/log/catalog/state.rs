@@ -24,13 +24,12 @@ use super::baseline::Baselines;
 use super::bucket::BucketState;
 use super::change::Edit;
 use super::cursor::Cursor;
-use super::definition::Definition;
-use super::definition::TimeRules;
+use super::definition::{Definition, TimeRules};
 use super::entry::LogEntry;
 use super::feature::{FeatureSet, StoredFeature};
 use super::members::GENERATION_FLOOR;
 use super::settings::LogSettings;
-use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
+use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// The default limit on the number of named logs.
 pub(crate) const DEFAULT_MAX_LOGS: u64 = 10_000;

@@ -4,8 +4,9 @@ use super::cursor::Cursor;
 use super::definition::Definition;
 use super::entry::LogEntry;
 use super::settings::LogSettings;
-use crate::log::base::types::{GapList, LogId, LogName, Offset};
-use crate::log::single::reading::{pack_status::PackStatus, view::SegmentInfo};
+use crate::log::reading::pack_status::PackStatus;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::types::{GapList, LogId, LogName, Offset};
 
 const LOST_START: &str = "damaged: its oldest segments are missing";
 
@@ -168,7 +169,7 @@ impl CursorStatus {
         only: Option<&str>,
         next: Offset,
         gaps: &GapList,
-    ) -> Result<Vec<CursorStatus>, crate::log::base::types::CatalogError> {
+    ) -> Result<Vec<CursorStatus>, crate::log::types::CatalogError> {
         let cursors = match only {
             Some(only) => vec![log.find_cursor(only)?],
             None => log.cursors().collect(),

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use super::cursor::Cursor;
 use super::entry::LogEntry;
-use crate::log::base::types::{LogName, Offset};
+use crate::log::types::{LogName, Offset};
 
 /// A restored log that has records of a live topic, too.
 #[derive(Clone, Debug)]

@@ -17,10 +17,10 @@ use super::codec::transactions::{read_number_edit, read_state, write_number_edit
 use super::codec::{self, repeated};
 use super::feature::StoredFeature;
 use super::state::Catalog;
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::format::torn_tail::is_torn;
-use crate::log::base::types::{LogError, LogId, LogName, Offset};
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::format::torn_tail::is_torn;
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The field with an edit of a transactional id, or of the numbers of the log that the change names.
 const TRANSACTION_FIELD: u8 = 15;

@@ -9,7 +9,7 @@ use super::definition::DefinitionChange;
 use super::entry::LogEntry;
 use super::settings::{LogSettings, SettingsChange};
 use super::state::Catalog;
-use crate::log::base::types::{CatalogError, LogId, LogName};
+use crate::log::types::{CatalogError, LogId, LogName};
 
 /// The most partitions that a topic is created with, or grows to.
 pub(crate) const MAX_PARTITIONS: u32 = 10_000;

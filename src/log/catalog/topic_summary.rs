@@ -7,7 +7,7 @@ use super::definition::Definition;
 use super::settings::LogSettings;
 use super::status::LogSummary;
 use super::topic::{count_partitions, describe_hole, first_and_more};
-use crate::log::base::types::LogName;
+use crate::log::types::LogName;
 
 /// A topic: the logs `orders`, `orders~1`, ... Its partitions are those up to the first missing one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

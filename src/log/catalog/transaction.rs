@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::base::types::{LogId, LogName, Offset, TransactionError};
-use crate::log::single::transactions::TransactionOutcome;
+use crate::log::transactions::TransactionOutcome;
+use crate::log::types::{LogId, LogName, Offset, TransactionError};
 
 const MAX_ID_BYTES: usize = 255;
 

@@ -6,14 +6,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::change::Edit;
-use super::codec;
 use super::state::Catalog;
-use super::tail;
-use crate::log::base::format::item;
-use crate::log::base::format::message::DecodeError;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{self, FileId, StorageFile};
-use crate::log::base::types::{CatalogError, LogError, LogId};
+use super::{codec, tail};
+use crate::log::format::item;
+use crate::log::format::message::DecodeError;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{self, FileId, StorageFile};
+use crate::log::types::{CatalogError, LogError, LogId};
 
 /// Up to this size, replacing the file writes no more pages than appending does.
 const MAX_REPLACED_BYTES: u64 = 4 << 10;

@@ -2,8 +2,8 @@
 //! size limit. The leader stores this with the baselines, and so every node and every copy knows it.
 
 use super::settings::{LogSettings, SettingKey};
-use crate::log::base::types::Offset;
-use crate::log::single::reading::segment_size::SegmentSize;
+use crate::log::reading::segment_size::SegmentSize;
+use crate::log::types::Offset;
 
 /// What the records of a log wait for. By default, nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -6,12 +6,12 @@ use std::{mem, thread};
 
 use super::segment_check::{SegmentCheck, check_segment};
 use crate::locks::Mutex;
-use crate::log::base::system::dir::{LogDir, SegmentFiles};
-use crate::log::base::types::LogError;
+use crate::log::opening::examine::{self, OtherWriter};
+use crate::log::opening::segment_state::State;
+use crate::log::segment::bounds::Bounds;
 use crate::log::segment::pack::Pack;
-use crate::log::single::bounds::Bounds;
-use crate::log::single::opening::examine::{self, OtherWriter};
-use crate::log::single::opening::segment_state::State;
+use crate::log::system::dir::{LogDir, SegmentFiles};
+use crate::log::types::LogError;
 
 /// How often a segment or a log is checked if a writer keeps changing it meanwhile.
 const ATTEMPTS: u32 = 5;

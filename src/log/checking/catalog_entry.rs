@@ -1,9 +1,9 @@
 //! Finds a log's entry in the catalog of its directory, together with the owners of its open transactions.
 
-use crate::log::base::system::dir::{BACKUP_ID_FILE, LogDir};
-use crate::log::base::system::fs::Access;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{CatalogFile, LogEntry, LogsFolder, OutcomeWatch};
+use crate::log::system::dir::{BACKUP_ID_FILE, LogDir};
+use crate::log::system::fs::Access;
+use crate::log::types::{LogError, Offset};
 
 /// A log's entry in the catalog of a standalone directory.
 pub(super) struct CatalogEntry {

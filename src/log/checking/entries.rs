@@ -5,9 +5,9 @@ use super::entry_order::{EntryOrder, Jump};
 use super::finding::{Finding, FindingKind};
 use super::losses;
 use super::segment_check::SegmentCheck;
-use crate::log::base::raft::{ControlLog, Identity, Pending, RaftDir, Vote};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, Offset};
+use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote};
+use crate::log::system::dir::LogDir;
+use crate::log::types::{LogError, Offset};
 
 /// Findings about a node's Raft files and the order of its entries.
 ///

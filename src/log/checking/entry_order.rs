@@ -1,9 +1,9 @@
 //! The order of the entries that a segment's records belong to, in the log of a cluster node.
 
-use crate::log::base::format::frame::BatchFields;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::types::{EntryId, Offset, Position};
-use crate::log::single::opening::damage::MAX_LISTED;
+use crate::log::format::frame::BatchFields;
+use crate::log::format::record::RecordRef;
+use crate::log::opening::damage::MAX_LISTED;
+use crate::log::types::{EntryId, Offset, Position};
 
 /// The entries that a segment's records belong to.
 #[derive(Debug, Default)]

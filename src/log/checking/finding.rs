@@ -1,6 +1,6 @@
 //! Findings of a check, with a message for people and a name for programs.
 
-use crate::log::base::types::{Offset, Position};
+use crate::log::types::{Offset, Position};
 
 /// A problem that a check found.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,18 +2,18 @@
 //! Opening and `verify` share these rules. They change nothing, and read only the ends of segments.
 
 use super::finding::{Finding, FindingKind};
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Watermark};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::Access;
-use crate::log::base::types::{EntryId, LogError, Offset, Position};
+use crate::log::format::record::RecordRef;
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::frames::frame_error::FrameError;
+use crate::log::opening::examine::{self, OtherWriter};
+use crate::log::opening::recover;
+use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Watermark};
+use crate::log::reading::view::View;
 use crate::log::segment::pack::Pack;
 use crate::log::segment::{Lookup, read_frame_at};
-use crate::log::single::opening::examine::{self, OtherWriter};
-use crate::log::single::opening::recover;
-use crate::log::single::reading::view::View;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::Access;
+use crate::log::types::{EntryId, LogError, Offset, Position};
 
 /// More than the frame of any record that a cluster accepts.
 const MAX_FRAME_BYTES: u64 = 16 << 20;

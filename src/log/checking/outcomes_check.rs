@@ -3,13 +3,13 @@
 use super::catalog_entry::CatalogEntry;
 use super::finding::{Finding, FindingKind};
 use super::replacement;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::catalog::{Checkpoint, OutcomeWatch};
-use crate::log::single::reading::outcome_sources::OutcomeSources;
-use crate::log::single::transactions::{OUTCOMES_FILE, Outcomes};
+use crate::log::format::record::RecordRef;
+use crate::log::raft::RaftDir;
+use crate::log::reading::outcome_sources::OutcomeSources;
+use crate::log::system::dir::LogDir;
+use crate::log::transactions::{OUTCOMES_FILE, Outcomes};
+use crate::log::types::{LogError, Offset, Position};
 
 /// A record of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

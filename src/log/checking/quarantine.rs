@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::log::base::system::dir::{LogDir, QUARANTINE_DIR, parent_of};
-use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::LogError;
+use crate::log::system::dir::{LogDir, QUARANTINE_DIR, parent_of};
+use crate::log::system::fs::{self, Access};
+use crate::log::types::LogError;
 
 /// The folder of one repair. Its name is the first number that isn't used.
 #[derive(Debug)]

@@ -16,15 +16,15 @@ use super::quarantine::Quarantine;
 use super::repair_plan::{Plan, RepairStep, plan};
 use super::verify::findings_between_segments;
 use super::{repair_outcomes, revived_keys, rewrite};
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{FileSystem, OsFileSystem};
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{LogsFolder, OutcomeWatch, SharedCatalog};
-use crate::log::single::bounds::Bounds;
-use crate::log::single::opening::inventory::{ExpectedEnd, Purpose, find_lost_start};
-use crate::log::single::opening::recover::{self, RecoveryPlan};
+use crate::log::opening::inventory::{ExpectedEnd, Purpose, find_lost_start};
+use crate::log::opening::recover::{self, RecoveryPlan};
+use crate::log::raft::RaftDir;
+use crate::log::segment::bounds::Bounds;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{LogError, Offset};
 
 /// The changes that the user allows a repair to make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

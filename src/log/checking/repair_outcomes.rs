@@ -11,13 +11,11 @@ use super::catalog_entry::CatalogEntry;
 use super::outcomes_check::{self, NumberedRecord};
 use super::quarantine::Quarantine;
 use super::repair_plan::RepairStep;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{Change, EvictionWatch, OutcomeWatch, TransactionChange};
-use crate::log::single::reading::view::LogStart;
-use crate::log::single::transactions::{
-    NumberEdit, Numbers, OUTCOMES_FILE, Outcomes, TransactionOutcome,
-};
+use crate::log::reading::view::LogStart;
+use crate::log::system::dir::LogDir;
+use crate::log::transactions::{NumberEdit, Numbers, OUTCOMES_FILE, Outcomes, TransactionOutcome};
+use crate::log::types::{LogError, Offset};
 
 /// The steps that have to come before those that repair the segments.
 pub(super) fn plan(

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use crate::log::base::types::{Offset, TornTail};
-use crate::log::single::opening::damage::UnlistedDamage;
-use crate::log::single::opening::recover::RecoveryPlan;
-use crate::log::single::opening::segment_state::State;
+use crate::log::opening::damage::UnlistedDamage;
+use crate::log::opening::recover::RecoveryPlan;
+use crate::log::opening::segment_state::State;
+use crate::log::types::{Offset, TornTail};
 
 /// The steps of a repair, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! The directory `logs/NAME@ID.INDEX`: a copy that replaces a node's log once the checkpoint of entry INDEX is saved.
 
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::LogError;
 use crate::log::catalog::Checkpoint;
+use crate::log::system::dir::LogDir;
+use crate::log::types::LogError;
 
 /// The directory of a named log with a suffix.
 pub(in crate::log) fn beside(dir: &LogDir, suffix: &str) -> LogDir {

@@ -5,18 +5,18 @@ use std::io;
 use std::sync::Arc;
 
 use super::losses;
-use crate::log::base::raft::{ControlLog, RaftDir};
-use crate::log::base::system::dir::{LogDir, SegmentFiles};
-use crate::log::base::system::fs::{Access, StorageFile};
-use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::catalog::{Checkpoint, StoredLog};
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::index::{self, ENTRY_BYTES};
+use crate::log::opening::examine::{self, OtherWriter};
+use crate::log::opening::recover;
+use crate::log::raft::{ControlLog, RaftDir};
+use crate::log::reading::view::SegmentInfo;
 use crate::log::segment::read_frame_at;
-use crate::log::single::opening::examine::{self, OtherWriter};
-use crate::log::single::opening::recover;
-use crate::log::single::reading::view::SegmentInfo;
+use crate::log::system::dir::{LogDir, SegmentFiles};
+use crate::log::system::fs::{Access, StorageFile};
+use crate::log::types::{LogError, Offset, Position};
 
 impl StoredLog {
     /// Whether all records of a segment are trimmed, and a later one follows.

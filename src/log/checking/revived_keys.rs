@@ -4,13 +4,13 @@
 //! compacted less far than a later pack's `purged_to` may hold a value whose marker is gone.
 
 use super::finding::{Finding, FindingKind};
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::Access;
-use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::catalog::{Checkpoint, OutcomeWatch};
+use crate::log::opening::segment_state::SegmentReport;
+use crate::log::raft::RaftDir;
 use crate::log::segment::pack::Pack;
-use crate::log::single::opening::segment_state::SegmentReport;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::Access;
+use crate::log::types::{LogError, LogId, Offset};
 
 /// One finding for each such segment. `node` has the directory of the log's node, and the log's id there.
 pub(super) fn findings(

@@ -7,22 +7,22 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::quarantine::Quarantine;
-use crate::log::base::format::frame::{self, Stamp};
-use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
-use crate::log::base::format::record::{NewRecord, RecordRef, TYPE_LOST};
-use crate::log::base::format::stored_batch::StoredFrame;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{Access, StorageFile, write_full};
-use crate::log::base::types::{LogError, Offset, Position};
+use crate::log::format::frame::{self, Stamp};
+use crate::log::format::pack::{ONLY_GAPS, PackHead};
+use crate::log::format::record::{NewRecord, RecordRef, TYPE_LOST};
+use crate::log::format::stored_batch::StoredFrame;
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::index::Index;
+use crate::log::opening::damage::Damage;
+use crate::log::opening::recover::RecoveryPlan;
+use crate::log::opening::segment_state::{Files, SegmentReport};
 use crate::log::segment::pack::writer::{PackLayout, PackWriter};
 use crate::log::segment::pack::{self, Pack};
-use crate::log::single::opening::damage::Damage;
-use crate::log::single::opening::recover::RecoveryPlan;
-use crate::log::single::opening::segment_state::{Files, SegmentReport};
-use crate::log::single::writing::writer::unix_micros;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{Access, StorageFile, write_full};
+use crate::log::types::{LogError, Offset, Position};
+use crate::log::writing::writer::unix_micros;
 
 /// The most records of one lost range that get tombstones, each of which takes about 45 bytes with its index entry.
 const MAX_TOMBSTONES: u64 = 1000;

@@ -4,19 +4,17 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::direct::DirectFile;
-use crate::log::base::system::fs::{self, Access, OsFileSystem};
-use crate::log::base::types::{
-    CorruptReason, Corruption, LogError, LogId, LogName, Offset, Position,
-};
 use crate::log::catalog::{LogEntry, LogsFolder};
+use crate::log::opening::examine::{CheckDepth, examine_known};
+use crate::log::opening::segment_state::{SegmentReport, State};
+use crate::log::reading::view::SegmentInfo;
 use crate::log::segment::SegmentExtent;
 use crate::log::segment::own_store::{FirstFrame, OwnStore};
-use crate::log::single::opening::examine::{CheckDepth, examine_known};
-use crate::log::single::opening::segment_state::{SegmentReport, State};
-use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::transactions::Outcomes;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::direct::DirectFile;
+use crate::log::system::fs::{self, Access, OsFileSystem};
+use crate::log::transactions::Outcomes;
+use crate::log::types::{CorruptReason, Corruption, LogError, LogId, LogName, Offset, Position};
 
 /// The file in `logs/` with the scrub's state.
 const STATE_FILE: &str = "scrub.json";

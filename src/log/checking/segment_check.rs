@@ -10,18 +10,18 @@ use std::ops::Range;
 use super::entry_order::EntryOrder;
 use super::finding::{Finding, FindingKind};
 use super::outcomes_check::NumberedRecord;
-use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::{LogDir, SegmentFiles};
-use crate::log::base::system::fs::Access;
-use crate::log::base::types::{LogError, Offset, Position};
+use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{Entry, EntryReader, SparseIndex};
-use crate::log::single::opening::damage::MAX_LISTED;
-use crate::log::single::opening::examine::{OtherWriter, examine_fully};
-use crate::log::single::opening::recovery_scan::IntactVisitor;
-use crate::log::single::opening::segment_state::{SegmentReport, State};
+use crate::log::opening::damage::MAX_LISTED;
+use crate::log::opening::examine::{OtherWriter, examine_fully};
+use crate::log::opening::recovery_scan::IntactVisitor;
+use crate::log::opening::segment_state::{SegmentReport, State};
+use crate::log::raft::RaftDir;
+use crate::log::system::dir::{LogDir, SegmentFiles};
+use crate::log::system::fs::Access;
+use crate::log::types::{LogError, Offset, Position};
 
 /// Progress is reported after about this many bytes.
 const PROGRESS_BYTES: u64 = 1 << 20;

@@ -8,18 +8,16 @@ use super::finding::{Finding, FindingKind};
 use super::repair_plan::{self, RepairStep};
 use super::segment_check::{Counts, SegmentCheck};
 use super::{entries, losses, outcomes_check, replacement, replica, revived_keys};
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{FileSystem, OsFileSystem};
-use crate::log::base::types::{
-    CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail,
-};
 use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
 use crate::log::frames::frame_cursor::RecordPosition;
+use crate::log::opening::inventory::{ExpectedEnd, Inventory, Purpose, find_lost_start};
+use crate::log::opening::recover::{self, RecoveryPlan};
+use crate::log::opening::segment_state::State;
+use crate::log::raft::RaftDir;
 use crate::log::segment::corruption;
-use crate::log::single::opening::inventory::{ExpectedEnd, Inventory, Purpose, find_lost_start};
-use crate::log::single::opening::recover::{self, RecoveryPlan};
-use crate::log::single::opening::segment_state::State;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::types::{CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail};
 
 /// The result of [`verify`].
 #[derive(Clone, Debug, PartialEq, Eq)]

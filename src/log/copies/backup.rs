@@ -35,25 +35,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use self::kept_ids::KeptIds;
-pub(crate) use self::log_copy::LogCopy;
 use self::shared_mark::SharedMark;
 use crate::error::StableCode;
 use crate::locks::Mutex;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
-use crate::log::base::system::fs::{self, Access, FileSystem, OsFileSystem};
-use crate::log::base::system::system_names::is_systems;
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{
-    DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
-};
 use crate::log::catalog::{Baselines, Catalog, LogEntry, StoredFeature};
 use crate::log::copies::receiver::Receiver;
-use crate::log::handles::catalog_reader::existing_dir;
-use crate::log::handles::log_set::LogSet;
+use crate::log::directory::catalog_reader::existing_dir;
+use crate::log::directory::log_set::LogSet;
 use crate::log::log::Log;
-use crate::log::single::bounds::{Bounds, create_empty_segment};
-use crate::log::single::transactions::Outcomes;
+use crate::log::raft::RaftDir;
+use crate::log::segment::bounds::{Bounds, create_empty_segment};
+use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
+use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
+use crate::log::system::system_names::is_systems;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::transactions::Outcomes;
+use crate::log::types::{
+    DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
+};
+
+pub(crate) use self::log_copy::LogCopy;
 
 /// The most missing records that a backup can mark as lost.
 pub(crate) const MAX_GAP_RECORDS: u64 = 100_000_000;

@@ -1,7 +1,7 @@
 //! Decides which logs get a gap when a copy takes the place of what it was copied from, and may lack the newest
 //! records. A promotion and the undo of a deleted topic share this rule.
 
-use crate::log::base::types::LogName;
+use crate::log::types::LogName;
 
 /// The topic of a schema registry.
 const SCHEMAS: &str = "_schemas";

@@ -13,15 +13,15 @@ use super::backup::kept_ids::KeptIds;
 use super::gap_rule::Gaps;
 use super::promotion_plan::{PlannedLog, PromotionPlan, has_promoted_file, promoted_path};
 use super::restore::chunk::MAX_END;
-use crate::log::base::system::dir::BACKUP_ID_FILE;
-use crate::log::base::system::fs::DirLock;
-use crate::log::base::types::{CorruptReason, LogConfig, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Catalog, Cursor, LogEntry};
 use crate::log::checking::quarantine::Quarantine;
-use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
-use crate::log::handles::reader::LogReader;
+use crate::log::directory::catalog_reader::{CatalogReader, existing_dir};
+use crate::log::directory::reader::LogReader;
 use crate::log::log::Log;
-use crate::log::single::opening::inventory::Purpose;
+use crate::log::opening::inventory::Purpose;
+use crate::log::system::dir::BACKUP_ID_FILE;
+use crate::log::system::fs::DirLock;
+use crate::log::types::{CorruptReason, LogConfig, LogError, LogId, LogName, Offset};
 
 /// A log that lacks segments, with the offsets that are missing.
 pub(crate) type Shortfall = (LogEntry, Vec<Range<Offset>>);

@@ -7,14 +7,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{self, Access, OsFileSystem};
-use crate::log::base::types::{LogError, LogId, LogName, Offset};
 use crate::log::catalog::LogsFolder;
 use crate::log::catalog::codec::repeated;
-use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{self, Access, OsFileSystem};
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// All logs of a copy, sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

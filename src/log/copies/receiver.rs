@@ -14,19 +14,21 @@ use std::iter;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use crate::log::base::format::frame_source::FrameSource;
-use crate::log::base::format::stored_batch::StoredFrame;
-use crate::log::base::format::{frame, pack::split_frame, record::TYPE_LOST};
-use crate::log::base::types::{LogError, Offset};
+use crate::log::format::frame;
+use crate::log::format::frame_source::FrameSource;
+use crate::log::format::pack::split_frame;
+use crate::log::format::record::TYPE_LOST;
+use crate::log::format::stored_batch::StoredFrame;
 use crate::log::log::Log;
 use crate::log::log::producers::transfer;
+use crate::log::packing::new_pack::NewPack;
+use crate::log::packing::options::PackOptions;
+use crate::log::reading::frames::Frames;
+use crate::log::reading::segment_size::share;
 use crate::log::segment::pack::writer::PackLayout;
-use crate::log::single::packing::new_pack::NewPack;
-use crate::log::single::packing::options::PackOptions;
-use crate::log::single::reading::frames::Frames;
-use crate::log::single::reading::segment_size::share;
-use crate::log::single::writing::received::ReceivedBatch;
-use crate::log::single::writing::writer::WriteBuffer;
+use crate::log::types::{LogError, Offset};
+use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::writer::WriteBuffer;
 
 /// A tombstone has only a few numbers, so its frame is shorter than this.
 const MAX_TOMBSTONE_BYTES: usize = 80;

@@ -4,12 +4,12 @@
 //! The files get the aborts first, then the catalog closes the numbers, and the marks are removed last. Readers see
 //! the same records after each step, and after a crash the marks make the next start repeat all steps.
 
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
-use crate::log::handles::catalog_reader::CatalogReader;
-use crate::log::handles::reader::LogReader;
-use crate::log::single::transactions::{AbortedRange, Numbers, Outcomes};
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::directory::reader::LogReader;
+use crate::log::system::dir::LogDir;
+use crate::log::transactions::{AbortedRange, Numbers, Outcomes};
+use crate::log::types::{LogError, Offset};
 
 impl CatalogReader {
     /// Settles all logs that are marked as a backup's. None of them may be open for writing.

@@ -18,8 +18,8 @@ use std::time::Instant;
 
 use self::table::Table;
 use super::slice::Slice;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{CorruptReason, Offset};
+use crate::log::system::dir::LogDir;
+use crate::log::types::{CorruptReason, Offset};
 
 pub(in crate::log) use self::table::Key;
 

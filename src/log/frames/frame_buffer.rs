@@ -1,9 +1,9 @@
 //! Records as frames in one buffer. A server sends them like that to `read`, so that neither side builds each record.
 
 use super::selection::Visitor;
-use crate::log::base::format::frame::{self, Stamp};
-use crate::log::base::format::pack::split_frame;
-use crate::log::base::format::record::{NewRecord, RecordRef};
+use crate::log::format::frame::{self, Stamp};
+use crate::log::format::pack::split_frame;
+use crate::log::format::record::{NewRecord, RecordRef};
 
 /// The buffer is zeroed in steps of this size, so that a few records don't pay for all of its capacity.
 const STEP_BYTES: usize = 16 << 10;

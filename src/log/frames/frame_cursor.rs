@@ -20,13 +20,13 @@ use super::frame_reader::FrameReader;
 use super::slice::Slice;
 use super::uncompressed_batch::UncompressedBatch;
 use super::window::SCAN_BLOCK_BYTES;
-use crate::log::base::format::frame::{self, MAX_TOMBSTONE_BYTES, PREFIX_BYTES};
-use crate::log::base::format::pack::split_frame;
-use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::StorageFile;
-use crate::log::base::types::{CorruptReason, Offset, Position};
+use crate::log::format::frame::{self, MAX_TOMBSTONE_BYTES, PREFIX_BYTES};
+use crate::log::format::pack::split_frame;
+use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::StorageFile;
+use crate::log::types::{CorruptReason, Offset, Position};
 
 /// The error if a stored batch has left the buffer while the cursor was in it, which would be a bug.
 const NOT_IN_MEMORY: CorruptReason =

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::log::base::types::CorruptReason;
+use crate::log::types::CorruptReason;
 
 /// The reason why a record can't be read from its frame.
 #[derive(Debug)]

@@ -4,9 +4,9 @@
 //! write a new index without reading them again.
 
 use super::frame_cursor::RecordPosition;
-use crate::log::base::format::protobuf::{Fields, put_varint};
-use crate::log::base::types::{Offset, Position};
+use crate::log::format::protobuf::{Fields, put_varint};
 use crate::log::index::Entry;
+use crate::log::types::{Offset, Position};
 
 /// The most memory that the lengths may take. A segment of 1 GiB with records of 1 KiB takes 2 MiB.
 const MAX_LENGTHS_BYTES: usize = 16 << 20;
@@ -65,7 +65,7 @@ impl FrameLengths {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::base::types::RelativeOffset;
+    use crate::log::types::RelativeOffset;
 
     const START: RecordPosition = RecordPosition { offset: Offset(105), position: Position(1000) };
 

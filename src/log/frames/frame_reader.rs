@@ -11,12 +11,12 @@ use super::frame_error::FrameError;
 use super::frame_summary::FrameSummary;
 use super::long_frame;
 use super::window::Window;
-use crate::log::base::format::frame::{self, PREFIX_BYTES};
-use crate::log::base::format::pack::PackHead;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::StoredFrame;
-use crate::log::base::system::fs::{StorageFile, read_full};
-use crate::log::base::types::{CorruptReason, Offset};
+use crate::log::format::frame::{self, PREFIX_BYTES};
+use crate::log::format::pack::PackHead;
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::StoredFrame;
+use crate::log::system::fs::{StorageFile, read_full};
+use crate::log::types::{CorruptReason, Offset};
 
 /// The longest frame for which memory is allocated just because the length prefix says so.
 const MAX_UNPROVEN_BYTES: u64 = 1 << 20;

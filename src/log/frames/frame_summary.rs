@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use crate::log::base::format::frame::BatchFields;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::StoredFrame;
-use crate::log::base::types::Offset;
+use crate::log::format::frame::BatchFields;
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::StoredFrame;
+use crate::log::types::Offset;
 
 /// The fields of a frame that recovery and searches need. Reading them decompresses nothing.
 #[derive(Clone, Debug)]

@@ -3,10 +3,9 @@
 
 use super::frame_error::FrameError;
 use super::window::SCAN_BLOCK_BYTES;
-use crate::log::base::format::checksum;
-use crate::log::base::format::frame;
-use crate::log::base::system::fs::{StorageFile, read_full};
-use crate::log::base::types::CorruptReason;
+use crate::log::format::{checksum, frame};
+use crate::log::system::fs::{StorageFile, read_full};
+use crate::log::types::CorruptReason;
 
 /// Checks that a frame of `n_bytes` starts at `position`: either its checksum holds, or its fields
 /// are those of the Go original, which wrote no checksums. Adds the number of bytes that were

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::types::Offset;
+use crate::log::format::record::RecordRef;
+use crate::log::types::Offset;
 
 /// After so many hits in adjacent records, searching twice costs more than it saves.
 const MAX_ADJACENT_HITS: u32 = 8;

@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::log::base::format::frame;
-use crate::log::base::format::pack::split_frame;
-use crate::log::base::types::Offset;
+use crate::log::format::frame;
+use crate::log::format::pack::split_frame;
+use crate::log::types::Offset;
 
 /// A slice ends with the frame that reaches this size.
 const SLICE_BYTES: usize = 8 << 10;

@@ -6,13 +6,13 @@
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
 use super::selection::{Selector, Sieve};
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::outline::{MAX_HEAD_BYTES, Outline};
-use crate::log::base::format::stored_batch::record_check::RecordCheck;
-use crate::log::base::format::stored_batch::sections::SECTION_BYTES;
-use crate::log::base::format::stored_batch::uncompressed_records::UncompressedRecords;
-use crate::log::base::format::stored_batch::{MISMATCH, PLAIN_BYTES, Place, StoredBatch};
-use crate::log::base::types::Offset;
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::outline::{MAX_HEAD_BYTES, Outline};
+use crate::log::format::stored_batch::record_check::RecordCheck;
+use crate::log::format::stored_batch::sections::SECTION_BYTES;
+use crate::log::format::stored_batch::uncompressed_records::UncompressedRecords;
+use crate::log::format::stored_batch::{MISMATCH, PLAIN_BYTES, Place, StoredBatch};
+use crate::log::types::Offset;
 
 /// An uncompressed batch whose outline is intact, and a reader's place in it.
 #[derive(Debug)]

@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::frame_error::FrameError;
-use crate::log::base::format::frame;
-use crate::log::base::system::fs::{StorageFile, read_full};
-use crate::log::base::types::CorruptReason;
+use crate::log::format::frame;
+use crate::log::system::fs::{StorageFile, read_full};
+use crate::log::types::CorruptReason;
 
 /// Bytes that a scan reads with one call.
 pub(in crate::log) const SCAN_BLOCK_BYTES: usize = 64 << 10;
@@ -187,10 +187,10 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::base::format::frame::Stamp;
-    use crate::log::base::format::record::NewRecord;
-    use crate::log::base::system::fs::testing::file_of;
-    use crate::log::base::types::Offset;
+    use crate::log::format::frame::Stamp;
+    use crate::log::format::record::NewRecord;
+    use crate::log::system::fs::testing::file_of;
+    use crate::log::types::Offset;
 
     /// Four frames of the same length, and that length.
     fn frames() -> (Vec<u8>, u64) {

@@ -2,9 +2,9 @@
 
 use std::io;
 
-use crate::log::base::format::protobuf::put_array;
-use crate::log::base::system::fs::{StorageFile, read_full};
-use crate::log::base::types::{Position, RelativeOffset};
+use crate::log::format::protobuf::put_array;
+use crate::log::system::fs::{StorageFile, read_full};
+use crate::log::types::{Position, RelativeOffset};
 
 /// Bytes of an entry: relative offset (4) and position (8), both big-endian.
 pub(crate) const ENTRY_BYTES: u64 = 12;

@@ -9,11 +9,11 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 
 use super::entry::{ENTRY_BYTES, Entry, EntryBytes, RELATIVE_BYTES, read_entry};
-use crate::log::base::system::fs::{self, Access, StorageFile};
-use crate::log::base::system::mmap::Mapping;
-use crate::log::base::system::quota::{Quota, Share};
-use crate::log::base::system::threading::Mutex;
-use crate::log::base::types::{Position, RelativeOffset};
+use crate::log::system::fs::{self, Access, StorageFile};
+use crate::log::system::mmap::Mapping;
+use crate::log::system::quota::{Quota, Share};
+use crate::log::system::threading::Mutex;
+use crate::log::types::{Position, RelativeOffset};
 
 const WORDS_PER_ENTRY: usize = 3;
 

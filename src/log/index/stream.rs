@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::entry::{ENTRY_BYTES, Entry};
-use crate::log::base::system::fs::{self, StorageFile, read_full};
+use crate::log::system::fs::{self, StorageFile, read_full};
 
 /// Writes entries to a file in order, in blocks.
 pub(in crate::log) struct EntryWriter<'a> {

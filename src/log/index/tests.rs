@@ -1,8 +1,8 @@
 //! Reserving space in an index, and writing and counting its entries.
 
 use super::*;
-use crate::log::base::system::fs::{Access, FileSystem, OsFileSystem};
-use crate::log::base::types::RelativeOffset;
+use crate::log::system::fs::{Access, FileSystem, OsFileSystem};
+use crate::log::types::RelativeOffset;
 
 fn new_file() -> (tempfile::TempDir, Arc<dyn StorageFile>) {
     let dir = tempfile::tempdir().expect("a directory");

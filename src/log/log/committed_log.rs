@@ -3,14 +3,14 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::log::base::format::record::Record;
-use crate::log::base::types::{LogError, Offset};
-use crate::log::single::reading::ends::Ends;
-use crate::log::single::reading::frames::{FrameForm, Frames};
-use crate::log::single::reading::pack_status::PackStatus;
-use crate::log::single::reading::scan::Scan;
-use crate::log::single::reading::time_search::{end_of_span, stable_offset_at_time};
-use crate::log::single::reading::view::{SegmentInfo, View};
+use crate::log::format::record::Record;
+use crate::log::reading::ends::Ends;
+use crate::log::reading::frames::{FrameForm, Frames};
+use crate::log::reading::pack_status::PackStatus;
+use crate::log::reading::scan::Scan;
+use crate::log::reading::time_search::{end_of_span, stable_offset_at_time};
+use crate::log::reading::view::{SegmentInfo, View};
+use crate::log::types::{LogError, Offset};
 
 /// A view of a log's committed records. They are never rolled back, whereas a consensus layer may still truncate the
 /// tail of a [`Log`].
@@ -80,7 +80,7 @@ impl CommittedLog {
     }
 
     /// What has become of the log's transactions.
-    pub(crate) fn outcomes(&self) -> Arc<crate::log::single::transactions::Outcomes> {
+    pub(crate) fn outcomes(&self) -> Arc<crate::log::transactions::Outcomes> {
         self.view.outcomes()
     }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::log::base::types::{CommitPolicy, LogError, Offset};
 use crate::log::log::{CommittedLog, Log};
+use crate::log::types::{CommitPolicy, LogError, Offset};
 
 impl Log {
     /// The end of the committed records, as defined by [`CommitPolicy`]: [`Log::truncate_after`] never removes those

@@ -7,8 +7,8 @@
 //! and the higher of the two counts. The copy serves readers without the catalog, and tells a `LogReader` to watch
 //! the catalog.
 
-use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
+use crate::log::types::{LogError, Offset};
 
 impl Log {
     pub(crate) fn first_local(&self) -> Offset {

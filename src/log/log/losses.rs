@@ -6,16 +6,16 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::log::base::system::dir::{Listing, LogDir};
-use crate::log::base::system::fs::StorageFile;
-use crate::log::base::types::{CommitPolicy, LogConfig, LogError, Offset};
 use crate::log::catalog::LogsFolder;
 use crate::log::checking::rewrite::write_gap;
 use crate::log::log::Log;
-use crate::log::single::bounds::{Bounds, create_empty_segment};
-use crate::log::single::opening::inventory::{
+use crate::log::opening::inventory::{
     self, Inventory, LossKind, Purpose, advice_on_deleted_segments,
 };
+use crate::log::segment::bounds::{Bounds, create_empty_segment};
+use crate::log::system::dir::{Listing, LogDir};
+use crate::log::system::fs::StorageFile;
+use crate::log::types::{CommitPolicy, LogConfig, LogError, Offset};
 
 impl Log {
     /// Lets a log that has lost all segments continue after their offsets, if that suits the purpose. It then lacks

@@ -5,28 +5,28 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::{Listing, LogDir, SegmentFiles};
-use crate::log::base::system::fs::{FileSystem, OsFileSystem};
-use crate::log::base::system::threading::Mutex;
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{
+use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
+use crate::log::log::Log;
+use crate::log::opening::examine::{self, OtherWriter};
+use crate::log::opening::inventory::{ExpectedEnd, LossKind, Purpose};
+use crate::log::opening::recover::{self, RecoveryPlan};
+use crate::log::opening::segment_state::SegmentReport;
+use crate::log::raft::RaftDir;
+use crate::log::reading::outcome_sources::OutcomeSources;
+use crate::log::reading::view::View;
+use crate::log::segment::Lookup;
+use crate::log::segment::bounds::{Bounds, create_empty_segment};
+use crate::log::system::dir::{Listing, LogDir, SegmentFiles};
+use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::system::threading::Mutex;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{
     CommitPolicy, CorruptReason, Corruption, LogConfig, LogError, Offset, Recovery,
     RecoveryProgress, Stopwatch, SyncPolicy,
 };
-use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
-use crate::log::log::Log;
-use crate::log::segment::Lookup;
-use crate::log::single::bounds::{Bounds, create_empty_segment};
-use crate::log::single::opening::examine::{self, OtherWriter};
-use crate::log::single::opening::inventory::{ExpectedEnd, LossKind, Purpose};
-use crate::log::single::opening::recover::{self, RecoveryPlan};
-use crate::log::single::opening::segment_state::SegmentReport;
-use crate::log::single::reading::outcome_sources::OutcomeSources;
-use crate::log::single::reading::view::View;
-use crate::log::single::writing::background_sync::BackgroundSync;
-use crate::log::single::writing::group_commit::GroupCommit;
-use crate::log::single::writing::writer::{self, ResumePoint, Role, Writer};
+use crate::log::writing::background_sync::BackgroundSync;
+use crate::log::writing::group_commit::GroupCommit;
+use crate::log::writing::writer::{self, ResumePoint, Role, Writer};
 
 /// How many bytes of a store recovery reads between two reports to the observer.
 const BYTES_BETWEEN_REPORTS: u64 = 4 << 20;

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use super::tailing_readers::TailingReaders;
-use crate::log::base::format::record::Record;
-use crate::log::base::types::{LogError, Offset, TransactionError};
 use crate::log::catalog::{LogEntry, OutcomeWatch};
+use crate::log::format::record::Record;
 use crate::log::log::Log;
-use crate::log::single::reading::outcome_sources::OutcomeSources;
-use crate::log::single::reading::scan::Scan;
-use crate::log::single::reading::view::View;
-use crate::log::single::transactions::{Numbers, Outcomes};
+use crate::log::reading::outcome_sources::OutcomeSources;
+use crate::log::reading::scan::Scan;
+use crate::log::reading::view::View;
+use crate::log::transactions::{Numbers, Outcomes};
+use crate::log::types::{LogError, Offset, TransactionError};
 
 /// Keeps the stable offset from passing `end` until it is dropped.
 ///

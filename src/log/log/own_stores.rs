@@ -1,9 +1,9 @@
 //! Lets a server's log recognize its own stores. `segment/own_store.rs` says how.
 
-use crate::log::base::types::LogError;
 use crate::log::log::Log;
 use crate::log::segment::Segment;
 use crate::log::segment::own_store::{FirstFrame, FirstFrames};
+use crate::log::types::LogError;
 
 impl Log {
     /// Makes reads fail in a store that is replaced from now on, or that no longer has its `known` first frame. Has to

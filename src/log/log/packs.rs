@@ -6,27 +6,27 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use crate::log::base::format::compression::CAN_COMPRESS;
-use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
-use crate::log::base::system::dir::SegmentFiles;
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{CorruptReason, LogError, Offset};
 use crate::log::catalog::{CatalogFile, LogsFolder, StoredFeature};
+use crate::log::format::compression::CAN_COMPRESS;
+use crate::log::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::log::Log;
 use crate::log::log::producers::unserved;
+use crate::log::packing::control::PassControl;
+use crate::log::packing::merge::{self, GapPolicy};
+use crate::log::packing::new_pack::NewPack;
+use crate::log::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
+use crate::log::packing::pass::PackPass;
+use crate::log::packing::{new_start, replacement};
+use crate::log::reading::frames::Frames;
+use crate::log::reading::pack_status::PackStatus;
 use crate::log::segment::Segment;
 use crate::log::segment::own_store::FirstFrame;
 use crate::log::segment::pack::Pack;
 use crate::log::segment::pack::writer::PackLayout;
-use crate::log::single::packing::control::PassControl;
-use crate::log::single::packing::merge::GapPolicy;
-use crate::log::single::packing::new_pack::NewPack;
-use crate::log::single::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
-use crate::log::single::packing::pass::PackPass;
-use crate::log::single::packing::{merge, new_start, replacement};
-use crate::log::single::reading::frames::Frames;
-use crate::log::single::reading::pack_status::PackStatus;
-use crate::log::single::writing::writer::unix_micros;
+use crate::log::system::dir::SegmentFiles;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{CorruptReason, LogError, Offset};
+use crate::log::writing::writer::unix_micros;
 
 /// The free space that a pass needs before it spends some on a new catalog and its folder.
 const MARK_BYTES: u64 = 64 << 10;

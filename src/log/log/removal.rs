@@ -5,12 +5,12 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::base::system::dir::SegmentFiles;
-use crate::log::base::system::fs::StorageFile;
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{CommitPolicy, LogError, Offset};
 use crate::log::log::Log;
 use crate::log::log::producers::unserved;
+use crate::log::system::dir::SegmentFiles;
+use crate::log::system::fs::StorageFile;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{CommitPolicy, LogError, Offset};
 
 /// How many segments leave the list at once. Each change copies a part of the list, which may be
 /// long.

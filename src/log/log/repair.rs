@@ -1,8 +1,8 @@
 //! Puts a repaired segment into the log.
 
 use crate::log::log::Log;
-use crate::log::single::packing::repair::RepairedSegment;
-use crate::log::single::packing::repair_error::RepairError;
+use crate::log::packing::repair::RepairedSegment;
+use crate::log::packing::repair_error::RepairError;
 
 impl Log {
     /// Replaces a damaged segment with its new pack, if `check` agrees. No pass runs meanwhile.

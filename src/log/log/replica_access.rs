@@ -3,14 +3,14 @@
 use std::mem;
 use std::ops::Range;
 
-use crate::log::base::system::fs::Access;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::index::Index;
 use crate::log::log::Log;
 use crate::log::log::producers::transfer;
-use crate::log::single::reading::frames::{FrameForm, Frames};
-use crate::log::single::writing::received::ReceivedBatch;
-use crate::log::single::writing::writer::WriteBuffer;
+use crate::log::reading::frames::{FrameForm, Frames};
+use crate::log::system::fs::Access;
+use crate::log::types::{LogError, Offset};
+use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::writer::WriteBuffer;
 
 impl Log {
     /// Appends frames that have the next offsets, all or none. After a full disk the call can be repeated.

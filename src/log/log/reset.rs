@@ -1,7 +1,7 @@
 //! Empties a log.
 
-use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
+use crate::log::types::{LogError, Offset};
 
 impl Log {
     /// Removes all records, and lets the log continue at `offset`. A crash may leave the older segments, so a caller

@@ -1,10 +1,10 @@
 //! The scrub of an open log's file `outcomes`.
 
-use crate::log::base::format::item;
-use crate::log::base::system::rewriting::{FileFault, rewrite_if_damaged};
-use crate::log::base::types::LogError;
+use crate::log::format::item;
 use crate::log::log::Log;
-use crate::log::single::transactions::OUTCOMES_FILE;
+use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
+use crate::log::transactions::OUTCOMES_FILE;
+use crate::log::types::LogError;
 
 impl Log {
     /// Writes the file anew if it was damaged after the log has read or saved it.

@@ -1,9 +1,9 @@
 //! The log's methods that only a server and `append --rotate` need.
 
-use crate::log::base::types::LogError;
 use crate::log::log::Log;
-use crate::log::single::reading::missing_files::MissingFiles;
-use crate::log::single::reading::segment_size::SegmentSize;
+use crate::log::reading::missing_files::MissingFiles;
+use crate::log::reading::segment_size::SegmentSize;
+use crate::log::types::LogError;
 
 impl Log {
     /// What each segment counts towards a size limit.

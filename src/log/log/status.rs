@@ -1,11 +1,11 @@
 //! What a log can tell about itself: its configuration, its sizes, and the times of its records.
 
-use crate::log::base::types::{LogConfig, LogError, Offset, Recovery};
 use crate::log::catalog::EvictionWatch;
 use crate::log::log::Log;
-use crate::log::single::reading::ends::Ends;
-use crate::log::single::reading::time_search::stable_offset_at_time;
-use crate::log::single::reading::view::{LogStart, SegmentInfo};
+use crate::log::reading::ends::Ends;
+use crate::log::reading::time_search::stable_offset_at_time;
+use crate::log::reading::view::{LogStart, SegmentInfo};
+use crate::log::types::{LogConfig, LogError, Offset, Recovery};
 
 impl Log {
     /// The configuration that the log was opened with.

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use crate::log::base::system::threading::{AtomicU64, Condvar, Mutex, fence};
+use crate::log::system::threading::{AtomicU64, Condvar, Mutex, fence};
 
 /// The threads that wait for new records.
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use std::time::Instant;
 use tempfile::TempDir;
 
 use super::*;
-use crate::log::base::format::record::{NewRecord, TYPE_LOST};
+use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::{CommitPolicy, LogReader, SyncPolicy};
 
 fn small_segments() -> LogConfig {

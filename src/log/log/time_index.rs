@@ -4,11 +4,11 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use crate::log::base::types::Offset;
 use crate::log::catalog::EvictionWatch;
 use crate::log::log::Log;
-use crate::log::single::reading::own_times::derive_entry;
-use crate::log::single::reading::time_index::{LastCandidates, MIN_TIME_INDEXED_BYTES};
+use crate::log::reading::own_times::derive_entry;
+use crate::log::reading::time_index::{LastCandidates, MIN_TIME_INDEXED_BYTES};
+use crate::log::types::Offset;
 
 impl Log {
     /// Reads the records in `offsets` that the index lacks, for about as long as `budget` allows, and saves the index.

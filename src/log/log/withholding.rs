@@ -1,18 +1,18 @@
 //! Opens a node's damaged log for appends, and takes in the segments that a peer has confirmed.
-//! `single/opening/survey.rs` says which segments are withheld.
+//! `opening/survey.rs` says which segments are withheld.
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{LogConfig, LogError, Offset};
 use crate::log::log::Log;
+use crate::log::opening::recover;
+use crate::log::opening::survey::Survey;
 use crate::log::segment::Segment;
 use crate::log::segment::segment_list::SegmentList;
-use crate::log::single::opening::recover;
-use crate::log::single::opening::survey::Survey;
-use crate::log::single::writing::writer::Role;
+use crate::log::system::dir::LogDir;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{LogConfig, LogError, Offset};
+use crate::log::writing::writer::Role;
 
 impl Log {
     /// Opens a log that has the records from `start` on, whatever has happened to them. Only its last segment has to be

@@ -66,8 +66,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-pub(crate) use self::applied_log::AppliedLog;
 use self::claim::Candidates;
+use crate::locks::{Mutex, MutexGuard};
+use crate::log::catalog::{Ballast, Catalog, LogEntry, LogSettings, LogsFolder};
+use crate::log::directory::open_logs::OpenLogs;
+use crate::log::log::producers::ProducerBudget;
+use crate::log::node::wal::MemberLog;
+use crate::log::system::overlap::overlap_syncs;
+use crate::log::types::{EntryId, LogError, LogId, LogName, Recovery};
+use crate::log::writing::writer::WriteBuffer;
+
+pub(crate) use self::applied_log::AppliedLog;
 pub(crate) use self::claim::{Claim, Confirmation};
 pub(crate) use self::compressed_round::compress_round;
 pub(crate) use self::config::{DEFAULT_WAL_BYTES, DamageObserver, ReplicaConfig};
@@ -76,18 +85,10 @@ pub(crate) use self::fingerprint::Fingerprint;
 pub(crate) use self::round::{Command, Round};
 pub(crate) use self::snapshot::LogCopy;
 pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};
-use crate::locks::{Mutex, MutexGuard};
-pub(crate) use crate::log::base::format::frame_source::FrameSource;
-use crate::log::base::system::overlap::overlap_syncs;
-use crate::log::base::types::{EntryId, LogError, LogId, LogName, Recovery};
-use crate::log::catalog::{Ballast, Catalog, LogEntry, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
-use crate::log::handles::open_logs::OpenLogs;
-use crate::log::log::producers::ProducerBudget;
-use crate::log::node::wal::MemberLog;
-pub(crate) use crate::log::single::packing::repair::SegmentRepair;
-pub(crate) use crate::log::single::packing::repair_error::{Protection, RepairError};
-use crate::log::single::writing::writer::WriteBuffer;
+pub(crate) use crate::log::format::frame_source::FrameSource;
+pub(crate) use crate::log::packing::repair::SegmentRepair;
+pub(crate) use crate::log::packing::repair_error::{Protection, RepairError};
 
 /// The WAL and the logs of a running node.
 #[derive(Debug)]

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::OsFileSystem;
-use crate::log::base::types::{LogError, LogName};
 use crate::log::catalog::{Catalog, LogEntry, LogSettings, LogsFolder};
-use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
+use crate::log::directory::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::node::wal::MemberLog;
-use crate::log::single::transactions::Outcomes;
+use crate::log::raft::RaftDir;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::OsFileSystem;
+use crate::log::transactions::Outcomes;
+use crate::log::types::{LogError, LogName};
 
 impl CatalogReader {
     /// Fails if the catalog of a directory can't be read, or lists records that are missing. `dir` may also be the

@@ -27,26 +27,25 @@ mod read;
 #[cfg(feature = "program")]
 mod scrub;
 mod summary;
+#[cfg(test)]
+mod tests;
 mod truncation;
 mod watermark;
 
-#[cfg(test)]
-mod tests;
-
 use std::path::Path;
 
-pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
-use entry_index::EntryIndex;
-pub(crate) use page_cache::Evicted;
-pub use summary::{Seat, Summary};
-
 use crate::locks::{Mutex, MutexGuard};
-pub use crate::log::base::raft::{Boundary, Control, Identity, Vote};
-use crate::log::base::raft::{CommittedFile, DurableFile, Journal, RaftDir};
-pub use crate::log::base::types::EntryId;
-use crate::log::base::types::{LogError, Offset, Recovery};
 use crate::log::checking::losses::OLD_VOTE;
 use crate::log::log::{CommittedLog, Log};
+use crate::log::raft::{CommittedFile, DurableFile, Journal, RaftDir};
+use crate::log::types::{LogError, Offset, Recovery};
+use entry_index::EntryIndex;
+
+pub use crate::log::raft::{Boundary, Control, Identity, Vote};
+pub use crate::log::types::EntryId;
+pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
+pub(crate) use page_cache::Evicted;
+pub use summary::{Seat, Summary};
 
 /// The Raft log of one cluster node. Threads share it by reference or in an `Arc`.
 ///

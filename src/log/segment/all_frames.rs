@@ -3,14 +3,14 @@
 use std::ops::Range;
 
 use super::Segment;
-use crate::log::base::format::frame;
-use crate::log::base::format::pack::{BlockKind, MALFORMED_PACK};
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
-use crate::log::base::types::{CorruptReason, LogError, Offset, Position};
+use crate::log::format::frame;
+use crate::log::format::pack::{BlockKind, MALFORMED_PACK};
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::segment::open_files::OpenFiles;
 use crate::log::segment::pack::{Pack, Span};
+use crate::log::types::{CorruptReason, LogError, Offset, Position};
 
 /// What a segment stores.
 pub(in crate::log) enum Item<'a> {

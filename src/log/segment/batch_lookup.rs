@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use super::Segment;
-use crate::log::base::format::stored_batch::{EXPECTED_GROWTH_BYTES, StoredBatch};
-use crate::log::base::types::{LogError, Offset};
+use crate::log::format::stored_batch::{EXPECTED_GROWTH_BYTES, StoredBatch};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::segment::pack::Span;
+use crate::log::types::{LogError, Offset};
 
 impl Segment {
     /// The stored batch that holds a record which readers see. `None` if the record has its own frame, or is damaged.

@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::base::system::fs::StorageFile;
-use crate::log::base::types::{CorruptReason, Corruption, Offset};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_reader::FrameReader;
 use crate::log::frames::frame_summary::FrameSummary;
+use crate::log::system::fs::StorageFile;
+use crate::log::types::{CorruptReason, Corruption, Offset};
 
 /// Reads and checks the frame at a known position, which has to hold the record `at.offset`.
 pub(in crate::log) fn read_frame_at(

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Segment;
 use super::open_files::OpenFiles;
 use super::own_store::OwnStore;
-use crate::log::base::types::{LogError, Offset, Position};
+use crate::log::types::{LogError, Offset, Position};
 
 impl Segment {
     /// Like [`Segment::files`], but fails if the store is foreign. That takes a read each time, because a file can be

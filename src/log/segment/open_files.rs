@@ -14,9 +14,9 @@ use arc_swap::{ArcSwapOption, Guard};
 use rustix::process::{Resource, getrlimit};
 
 use crate::locks::Mutex;
-use crate::log::base::system::fs::StorageFile;
 use crate::log::index::Index;
 use crate::log::segment::pack::Pack;
+use crate::log::system::fs::StorageFile;
 
 /// A quarter of the files that the process may open is for sealed segments that have been read.
 const SHARE_OF_LIMIT: u64 = 4;

@@ -10,9 +10,9 @@ use super::open_files::OpenFiles;
 use super::pack::Pack;
 use super::withheld::EmptyStore;
 use super::{Lookup, Segment};
-use crate::log::base::system::fs::{Access, StorageFile};
-use crate::log::base::types::LogError;
 use crate::log::index::{ENTRY_BYTES, Index, MappedIndex};
+use crate::log::system::fs::{Access, StorageFile};
+use crate::log::types::LogError;
 
 impl Segment {
     /// The files, which are opened if they aren't open.

@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::log::base::format::frame::{self, PREFIX_BYTES, TAG_CRC};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{Access, StorageFile, read_full};
-use crate::log::base::types::{CorruptReason, Offset};
+use crate::log::format::frame::{self, PREFIX_BYTES, TAG_CRC};
 use crate::log::frames::long_frame;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{Access, StorageFile, read_full};
+use crate::log::types::{CorruptReason, Offset};
 
 /// A frame ends with a tag and its checksum.
 const TAIL_BYTES: usize = 5;

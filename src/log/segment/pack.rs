@@ -14,16 +14,16 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use self::block::{Block, BlockStart};
-use crate::log::base::format::frame::{self, PREFIX_BYTES};
-use crate::log::base::format::pack::{
+use crate::log::format::frame::{self, PREFIX_BYTES};
+use crate::log::format::pack::{
     self, BLOCK_START_BYTES, HEAD_BYTES, MALFORMED_PACK, PackHead, TABLE_ENTRY_BYTES, TAG_PACK,
     Table,
 };
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{Access, StorageFile, read_full};
-use crate::log::base::types::{CorruptReason, LogError, Offset};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::long_frame;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{Access, StorageFile, read_full};
+use crate::log::types::{CorruptReason, LogError, Offset};
 
 /// A longer block proves its checksum in constant memory first, since its length may be damaged.
 const MAX_UNPROVEN_BYTES: u64 = 1 << 20;

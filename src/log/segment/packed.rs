@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::open_files::{FileSlot, OpenFiles};
 use super::{Lookup, Segment, SegmentExtent};
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{Corruption, LogError, Offset, Position};
+use crate::log::format::record::RecordRef;
 use crate::log::frames::frame_cursor::FrameCursor;
 use crate::log::segment::pack::cursor::{Found, PackCursor};
 use crate::log::segment::pack::{DamagedBlocks, Pack};
+use crate::log::system::dir::LogDir;
+use crate::log::types::{Corruption, LogError, Offset, Position};
 
 impl Segment {
     pub(in crate::log) fn packed(dir: Arc<LogDir>, pack: &Pack) -> Self {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::{Lookup, Segment, SegmentExtent};
-use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_reader::FrameReader;
 use crate::log::frames::uncompressed_batch::UncompressedBatch;
 use crate::log::index::Index;
 use crate::log::segment::open_files::OpenFiles;
+use crate::log::types::{LogError, Offset, Position};
 
 /// If a store has no more than this after a record, all of it is read at once. One more call would cost as much.
 const SHORT_REST_BYTES: u64 = 16 << 10;

@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use crate::log::base::format::frame::{self, MAX_NUMBERS_BYTES, VALUE_HEAD_BYTES};
-use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::system::fs::read_full;
-use crate::log::base::types::{LogError, Offset};
+use crate::log::format::frame::{self, MAX_NUMBERS_BYTES, VALUE_HEAD_BYTES};
+use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::segment::Segment;
+use crate::log::system::fs::read_full;
+use crate::log::types::{LogError, Offset};
 
 /// A longer frame isn't read whole for its summary, only the fields after the value.
 const MAX_WHOLE_FRAME_BYTES: u64 = 16 << 10;

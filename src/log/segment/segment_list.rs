@@ -8,8 +8,8 @@
 
 use std::sync::Arc;
 
-use crate::log::base::types::{GapList, Offset};
 use crate::log::segment::Segment;
+use crate::log::types::{GapList, Offset};
 
 /// The most segments in a chunk. A change to a list of 100,000 then copies 400 references to
 /// chunks, and one chunk.
@@ -132,9 +132,9 @@ impl SegmentList {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::base::system::dir::LogDir;
-    use crate::log::base::system::fs::OsFileSystem;
     use crate::log::segment::{Lookup, SegmentExtent};
+    use crate::log::system::dir::LogDir;
+    use crate::log::system::fs::OsFileSystem;
 
     fn segments(bases: std::ops::Range<u64>) -> Vec<Arc<Segment>> {
         let dir = Arc::new(LogDir { fs: Arc::new(OsFileSystem), path: "none".into() });

@@ -1,8 +1,8 @@
 //! The sizes of a segment, for status reports and for retention.
 
 use super::Segment;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::index::ENTRY_BYTES;
+use crate::log::types::{LogError, Offset};
 
 impl Segment {
     /// The size of the entries in the index.

@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::{Lookup, Segment, SegmentExtent};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{Access, Mapping, StorageFile};
-use crate::log::base::types::Offset;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{Access, Mapping, StorageFile};
+use crate::log::types::Offset;
 
 impl Segment {
     /// Stands for offsets that a node's log has, but whose store is missing or may be another log's. Each of its

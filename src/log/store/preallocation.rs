@@ -7,8 +7,8 @@
 //!
 //! Errors are ignored here: if something is wrong, the write that needs the space reports it.
 
-use crate::log::base::system::fs::{self, StorageFile};
-use crate::log::base::system::quota::{Quota, Share};
+use crate::log::system::fs::{self, StorageFile};
+use crate::log::system::quota::{Quota, Share};
 
 /// No blocks are reserved until this store has got so many bytes since the log was opened.
 const MIN_RESERVING_BYTES: u64 = 1 << 20;

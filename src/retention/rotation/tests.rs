@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::*;
 use crate::locks::Mutex;
-use crate::log::base::simulated::memory_disk::{End, MemoryDisk};
-use crate::log::base::simulated::random::Random;
 use crate::log::for_tests::verify_on;
+use crate::log::system::simulated::memory_disk::{End, MemoryDisk};
+use crate::log::system::simulated::random::Random;
 use crate::log::{Append, FindingKind, LogConfig, NewRecord, Verdict, verify};
 
 const DIR: &str = "/log";

@@ -9,7 +9,7 @@ mod claims;
 mod config;
 mod error;
 mod form;
-mod issue;
+pub(super) mod issue;
 mod jwks;
 mod key_file;
 mod key_set;

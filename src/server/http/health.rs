@@ -75,13 +75,13 @@ mod tests {
     use axum::body::Body;
     use http_body_util::BodyExt;
 
+    use super::*;
     use crate::log::{Log, LogConfig};
     use crate::server::addresses::Addresses;
     use crate::server::http::{Client, Parts, router};
     use crate::server::{ServerConfig, Shutdown, shutdown};
-    use crate::service::{LocalLogSet, LogRegistry};
-
-    use super::*;
+    use crate::service::LogRegistry;
+    use crate::testing::standalone::LocalLogSet;
 
     async fn get(path: &str, shutdown: &Shutdown) -> (u16, String) {
         let config = ServerConfig::for_records_of(1000);

@@ -10,7 +10,8 @@ use crate::log::{
     CursorUpdate, DEFAULT_MAX_RECORD_BYTES, Log, LogConfig, LogName, LogSettings, Offset,
 };
 use crate::server::ServerConfig;
-use crate::service::{Batch, LocalLogSet, LocalLogSetConfig, LogRegistry, NewRecord};
+use crate::service::{Batch, LocalLogSetConfig, LogRegistry, NewRecord};
+use crate::testing::standalone::LocalLogSet;
 
 /// The time after which a test fails, whatever it waits for.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);

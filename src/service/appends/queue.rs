@@ -53,7 +53,7 @@ pub(crate) struct Ticket {
 
 /// Bounds the batches that wait, in bytes and in number.
 #[derive(Debug)]
-pub(in crate::service) struct QueueBudget {
+pub(crate) struct QueueBudget {
     capacity: Arc<Semaphore>,
     max_bytes: u32,
     min_batch_bytes: u32,
@@ -61,7 +61,7 @@ pub(in crate::service) struct QueueBudget {
 }
 
 impl QueueBudget {
-    pub(in crate::service) fn new(config: &LocalLogConfig) -> QueueBudget {
+    pub(crate) fn new(config: &LocalLogConfig) -> QueueBudget {
         let max_bytes = u32::try_from(config.max_waiting_bytes).unwrap_or(u32::MAX);
         let max_batches = u32::try_from(config.max_waiting_batches).unwrap_or(u32::MAX).max(1);
         QueueBudget {
@@ -73,7 +73,7 @@ impl QueueBudget {
     }
 
     /// Admits a batch as soon as there is capacity.
-    pub(in crate::service) async fn admit(
+    pub(crate) async fn admit(
         &self,
         size: BatchSize,
         started: Option<std::time::Instant>,
@@ -96,7 +96,7 @@ impl QueueBudget {
     }
 
     /// Rejects further batches, including those that wait for capacity.
-    pub(in crate::service) fn close(&self) {
+    pub(crate) fn close(&self) {
         self.capacity.close();
     }
 

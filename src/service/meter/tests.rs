@@ -5,8 +5,9 @@ use std::path::Path;
 
 use super::*;
 use crate::log::{Log, LogConfig, Offset};
-use crate::service::{Batch, LocalLogSet, LogHandle, NewRecord, ScanLimits};
+use crate::service::{Batch, LogHandle, NewRecord, ScanLimits};
 use crate::telemetry::ExpositionFormat;
+use crate::testing::standalone::LocalLogSet;
 
 fn start(dir: &Path) -> (LocalLogSet, LogHandle, Arc<Metrics>) {
     let metrics = Arc::new(Metrics::new());

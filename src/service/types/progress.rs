@@ -19,7 +19,7 @@ struct Progress {
 
 impl ProgressNote {
     /// Replaces the progress of recovery.
-    pub(in crate::service) fn set(&self, progress: RecoveryProgress) {
+    pub(crate) fn set(&self, progress: RecoveryProgress) {
         self.0.write().recovery = progress;
     }
 
@@ -35,7 +35,7 @@ impl ProgressNote {
     }
 
     /// The error of calls until the log is open.
-    pub(in crate::service) fn refusal(&self) -> ServiceError {
+    pub(crate) fn refusal(&self) -> ServiceError {
         match self.reason_to_wait() {
             Some(reason) => ServiceError::from(LogError::WaitsForCluster { reason }),
             None => ServiceError::starting(self.get()),

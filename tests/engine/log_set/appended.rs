@@ -9,7 +9,8 @@ use proglog::log::{
     CatalogReader, CursorUpdate, Expected, Log, LogError, LogName, LogSet, LogSettings, Offset,
 };
 use proglog::testing::private_methods::*;
-use proglog::testing::service::{Batch, LocalLogSet, LocalLogSetConfig, NewRecord, ServiceError};
+use proglog::testing::service::{Batch, LocalLogSetConfig, NewRecord, ServiceError};
+use proglog::testing::standalone::LocalLogSet;
 
 use crate::after_power_cut::DiskContent;
 use crate::disk::{Call, Disk, Fault};

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use proglog::log::{Log, Offset};
 use proglog::testing::private_methods::*;
-use proglog::testing::service::{Batch, LocalLogSet, LocalLogSetConfig, NewRecord};
+use proglog::testing::service::{Batch, LocalLogSetConfig, NewRecord};
+use proglog::testing::standalone::LocalLogSet;
 
 use crate::disk::{Call, Disk};
 use crate::power_cuts::for_each_outcome;

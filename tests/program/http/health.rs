@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use proglog::log::{Log, LogConfig};
 use proglog::testing::private_methods::*;
-use proglog::testing::service::{DiskUse, DiskWatch, LocalLogSet, Watermarks};
+use proglog::testing::service::{DiskUse, DiskWatch, Watermarks};
+use proglog::testing::standalone::LocalLogSet;
 
 use crate::disk_call::Call;
 use crate::http::support::{Server, defaults, produce_body};

@@ -9,8 +9,9 @@ use std::time::SystemTime;
 use proglog::log::{CatalogReader, CursorUpdate, Log, LogConfig, Offset};
 use proglog::testing::server::{self, ServerConfig};
 use proglog::testing::service::{
-    self, DiskUse, LocalLogSet, LocalLogSetConfig, LogRegistry, ProgressNote, Watermarks,
+    self, DiskUse, LocalLogSetConfig, LogRegistry, ProgressNote, Watermarks,
 };
+use proglog::testing::standalone::LocalLogSet;
 use proglog::testing::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
 use proglog::testing::wire::v1::log_client::LogClient;
 use proglog::testing::wire::v1::{ConsumeRequest, ProduceRequest, Record};

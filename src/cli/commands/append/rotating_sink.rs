@@ -141,8 +141,8 @@ mod tests {
 
     use super::*;
     use crate::cli::reporting::context::Context;
-    use crate::log::base::simulated::disk_call::Call;
-    use crate::log::base::simulated::memory_disk::MemoryDisk;
+    use crate::log::system::simulated::disk_call::Call;
+    use crate::log::system::simulated::memory_disk::MemoryDisk;
     use crate::log::{Append, LogConfig};
     use crate::records::NewRecord;
     use crate::retention::Retention;

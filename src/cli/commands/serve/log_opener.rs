@@ -15,9 +15,10 @@ use crate::error::StableCode;
 use crate::log::{Log, LogConfig, LogError, Purpose};
 use crate::service::vitals::ScrubState;
 use crate::service::{
-    DiskWatch, LocalLogSet, LocalLogSetConfig, LogRegistry, Logs, Packing, Retention, ServedBucket,
+    DiskWatch, LocalLogSetConfig, LogRegistry, Logs, Packing, Retention, ServedBucket,
     ServiceError, disk_figures,
 };
+use crate::standalone::LocalLogSet;
 use crate::telemetry::Metrics;
 
 /// Opens whichever log the flags name.

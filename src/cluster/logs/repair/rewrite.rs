@@ -1,5 +1,5 @@
 //! Repairs one segment: chooses a source for each part, fetches the parts, and waits for what the peers have applied.
-//! `log/single/packing/repair.rs` has the rules that the parts must keep.
+//! `log/packing/repair.rs` has the rules that the parts must keep.
 //!
 //! The node first takes all that it can from its own file, so it fetches little more than the damaged records. If a peer
 //! has compacted further, the node starts again, and takes the whole segment from that peer.

@@ -6,8 +6,8 @@ use super::filter::{AclFilter, PatternFilter};
 use super::rule::{AclRule, Operation, PatternType, Permission, ResourceType};
 use super::table::{AccessEdit, StoredAccess};
 use super::user::{ScramMechanism, StoredCredential, StoredUser, UserId};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::catalog::codec::fields::{repeated, text};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 
 type Decoded<T> = Result<T, DecodeError>;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::log::base::types::{CatalogError, ConfigError, LogName};
 use crate::log::catalog::{Catalog, Change, LogSettings, SettingsChange, codec, tail};
+use crate::log::types::{CatalogError, ConfigError, LogName};
 
 const GOLDEN: &[u8] = include_bytes!("../../../../tests/data/catalog-with-bucket");
 const ORDERS: LogId = LogId(0xA1);

@@ -1,7 +1,7 @@
 //! Reads the kinds of fields that several messages of the catalog have.
 
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader};
-use crate::log::base::types::LogName;
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
+use crate::log::types::LogName;
 
 pub(in crate::log) fn read_name(message: &mut MessageReader<'_>) -> Result<LogName, DecodeError> {
     LogName::new(text(message, 2)?).map_err(|_| MALFORMED)

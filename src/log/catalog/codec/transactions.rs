@@ -5,14 +5,14 @@ use std::iter;
 use std::sync::Arc;
 
 use super::fields::{read_name, repeated, text};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::types::{LogId, Offset};
 use crate::log::catalog::cursor::Cursor;
 use crate::log::catalog::state::Catalog;
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionChange, TransactionState,
 };
-use crate::log::single::transactions::{NumberEdit, TransactionOutcome};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::transactions::{NumberEdit, TransactionOutcome};
+use crate::log::types::{LogId, Offset};
 
 /// A transactional id, and its state unless it is removed.
 type IdState = (String, Option<Arc<TransactionState>>);

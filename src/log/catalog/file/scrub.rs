@@ -1,9 +1,9 @@
 //! The scrub of the catalog. A server reads the file only when it is replaced or grows, so it misses damage in place.
 
 use super::CatalogFile;
-use crate::log::base::system::rewriting::{FileFault, rewrite_if_damaged};
-use crate::log::base::types::LogError;
 use crate::log::catalog::tail;
+use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
+use crate::log::types::LogError;
 
 impl CatalogFile {
     /// Writes the catalog anew if its file is damaged. Fails like [`CatalogFile::load`] if the file was also replaced

@@ -1,11 +1,11 @@
 //! The catalog's rules and lookups for a server with a bucket.
 
 use super::Catalog;
-use crate::log::base::types::{CatalogError, ConfigError, LogName, Offset};
 use crate::log::catalog::baseline::Baselines;
 use crate::log::catalog::bucket::Eviction;
 use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::feature::StoredFeature;
+use crate::log::types::{CatalogError, ConfigError, LogName, Offset};
 
 /// Rejects a compacted log with evicted records. Compaction would purge delete markers whose values are in the bucket.
 pub(super) fn check_compaction(is_compacted: bool, eviction: Eviction) -> Result<(), CatalogError> {

@@ -9,11 +9,11 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::{Catalog, MAX_BYTES, cursor_bytes, group_bytes};
-use crate::log::base::types::{CatalogError, LogId, LogName};
 use crate::log::catalog::change::{Change, Edit, GroupChange, OffsetUpdate};
 use crate::log::catalog::cursor::{Cursor, CursorUpdate};
 use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::members::{GENERATION_FLOOR, StoredGroup};
+use crate::log::types::{CatalogError, LogId, LogName};
 
 impl Catalog {
     pub(crate) fn has_members(&self, group: &str) -> bool {

@@ -4,8 +4,8 @@ use std::ops::Bound;
 
 use rpds::RedBlackTreeMapSync;
 
-use crate::log::base::types::LogName;
 use crate::log::catalog::cursor::Cursor;
+use crate::log::types::LogName;
 
 /// For each group, the number of its marked cursors in each topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

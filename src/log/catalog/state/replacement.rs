@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use super::staging::topics_of;
 use super::{Catalog, log_bytes};
-use crate::log::base::types::{CatalogError, LogId, LogName, Offset, TransactionError};
 use crate::log::catalog::change::Edit;
 use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::successor::Successor;
+use crate::log::types::{CatalogError, LogId, LogName, Offset, TransactionError};
 
 impl Catalog {
     /// Fails if the topic of this log has both live and staged logs.

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use super::{
     BYTES_PER_LOG, Catalog, MAX_BYTES, MAX_BYTES_FOR_NEW_NAMES, bucket, cursor_bytes, group_bytes,
 };
-use crate::log::base::types::{CatalogError, LogId, LogName};
 use crate::log::catalog::access::AccessChange;
 use crate::log::catalog::change::{Change, Edit};
 use crate::log::catalog::cursor::CursorUpdate;
 use crate::log::catalog::settings::LogSettings;
-use crate::log::single::transactions::NumberEdit;
+use crate::log::transactions::NumberEdit;
+use crate::log::types::{CatalogError, LogId, LogName};
 
 impl Catalog {
     /// Applies a change, or nothing of it, and returns its results.

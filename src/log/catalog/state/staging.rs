@@ -8,11 +8,11 @@
 use std::collections::BTreeSet;
 
 use super::{Catalog, MAX_BYTES, MAX_BYTES_FOR_NEW_NAMES, log_bytes};
-use crate::log::base::types::{CatalogError, LogId, LogName};
 use crate::log::catalog::change::{Change, Edit};
 use crate::log::catalog::cursor::{Cursor, unix_micros};
 use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::feature::StoredFeature;
+use crate::log::types::{CatalogError, LogId, LogName};
 
 impl Catalog {
     /// The staged logs, sorted by name.

@@ -1,10 +1,10 @@
 //! The rules for changes, and the indexes that they keep.
 
 use super::*;
-use crate::log::base::types::Offset;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::catalog::{Change, CursorUpdate, Expected};
+use crate::log::types::Offset;
 
 fn set(updates: impl IntoIterator<Item = CursorUpdate>) -> Change {
     let of_default = |update| (LogName::default(), LogId::default(), update);

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use super::transaction_table::{id_bytes, state_bytes};
 use super::{Catalog, MAX_BYTES, MAX_BYTES_FOR_NEW_NAMES};
-use crate::log::base::types::{CatalogError, LogId, LogName, Offset, TransactionError};
 use crate::log::catalog::change::{Edit, GroupChange};
 use crate::log::catalog::cursor::{CursorUpdate, unix_micros};
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionChange, TransactionState,
 };
-use crate::log::single::transactions::{NumberEdit, TransactionOutcome};
+use crate::log::transactions::{NumberEdit, TransactionOutcome};
+use crate::log::types::{CatalogError, LogId, LogName, Offset, TransactionError};
 
 /// The part of the catalog that transactional ids may take. Some clients make a new id for each transaction.
 const MAX_ID_BYTES: u64 = 8 << 20;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use crate::log::base::types::LogName;
 use crate::log::catalog::transaction::{OpenTransaction, TransactionState};
+use crate::log::types::LogName;
 
 /// Upper bounds on the encoding of an id, and of a log or a pending cursor of its transaction, without their text.
 const BYTES_PER_ID: u64 = 64;

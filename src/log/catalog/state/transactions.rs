@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::Catalog;
 use super::transaction_table::state_bytes;
-use crate::log::base::types::{CatalogError, LogId, LogName, TransactionError};
 use crate::log::catalog::transaction::{ProducerEpoch, TransactionState};
-use crate::log::single::transactions::{NumberEdit, Numbers};
+use crate::log::transactions::{NumberEdit, Numbers};
+use crate::log::types::{CatalogError, LogId, LogName, TransactionError};
 
 impl Catalog {
     pub(crate) fn transaction(&self, id: &str) -> Option<&TransactionState> {

@@ -1,8 +1,8 @@
 //! The bytes of deleted records in the catalog and in its tail.
 
 use super::{encode, replay};
-use crate::log::base::types::{LogId, LogName, Offset};
 use crate::log::catalog::{Catalog, Change, codec};
+use crate::log::types::{LogId, LogName, Offset};
 
 const GOLDEN: &[u8] = include_bytes!("../../../../tests/data/catalog-with-deletion");
 

@@ -1,10 +1,10 @@
 //! The bytes of a catalog with a tail, compared with a golden file, and what is left of them after a crash or damage.
 
 use super::*;
-use crate::log::base::format::batch_codec::BatchCodec;
-use crate::log::base::types::{LogId, Offset};
 use crate::log::catalog::definition::DefinitionChange;
 use crate::log::catalog::{Change, Cursor, Definition, LogSettings, SettingsChange};
+use crate::log::format::batch_codec::BatchCodec;
+use crate::log::types::{LogId, Offset};
 
 const OF_CURSORS: &str = "catalog-with-tail";
 const OF_LOGS: &str = "catalog-with-tail-of-logs";

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::*;
-use crate::log::base::types::{LogId, Offset};
 use crate::log::catalog::LogSettings;
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionState,
 };
-use crate::log::single::transactions::{NumberEdit, Numbers, TransactionOutcome};
+use crate::log::transactions::{NumberEdit, Numbers, TransactionOutcome};
+use crate::log::types::{LogId, Offset};
 
 const GOLDEN: &[u8] = include_bytes!("../../../../tests/data/transactions/logs/catalog");
 const ID: LogId = LogId(0xA1);

@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 
 use super::BackupDir;
 use super::source_starts::read_notes;
-use crate::log::base::format::checksum;
-use crate::log::base::types::{LogError, LogName};
 use crate::log::catalog::{AS_OF_FILE, LogsFolder};
-use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::format::checksum;
+use crate::log::types::{LogError, LogName};
 
 /// How current a copy is. The default value knows nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

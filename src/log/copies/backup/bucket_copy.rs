@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::kept_ids::KeptIds;
 use super::{BackupDir, LogCopy};
-use crate::log::base::types::LogError;
 use crate::log::catalog::{BucketState, LogEntry};
-use crate::log::single::transactions::{Numbers, Outcomes};
+use crate::log::transactions::{Numbers, Outcomes};
+use crate::log::types::LogError;
 
 impl BackupDir {
     /// Replaces the catalog's state of a bucket.

@@ -12,8 +12,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::base::types::{LogId, Offset};
 use crate::log::catalog::LogEntry;
+use crate::log::types::{LogId, Offset};
 
 /// The stable offsets that logs had before the catalog of a cut was read.
 #[derive(Debug, Default)]
@@ -57,7 +57,7 @@ impl Decided {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::single::transactions::NumberEdit;
+    use crate::log::transactions::NumberEdit;
 
     #[test]
     fn compaction_may_reach_the_first_open_transaction_or_else_the_earlier_stable_offset() {

@@ -2,9 +2,9 @@
 //! pruning removes their segments. Until then, a restore can bring them back.
 
 use super::{BackupDir, LogCopy};
-use crate::log::base::types::{LogError, LogName, Offset};
 use crate::log::catalog::LogEntry;
-use crate::log::single::transactions::Outcomes;
+use crate::log::transactions::Outcomes;
+use crate::log::types::{LogError, LogName, Offset};
 
 impl BackupDir {
     /// Lets a copy that ends below `deleted_to` continue there.

@@ -8,16 +8,16 @@ use std::ops::Range;
 
 use super::kafka_record::{Encoder, KafkaRecord, Unstorable, digest_of};
 use super::{BackupDir, LogCopy};
-use crate::log::base::format::frame_source::FrameSource;
-use crate::log::base::format::pack::ONLY_GAPS;
-use crate::log::base::format::record::TYPE_LOST;
-use crate::log::base::format::stored_batch::StorableRecords;
-use crate::log::base::types::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogError, Offset};
 use crate::log::catalog::LogEntry;
-use crate::log::single::packing::merge::GapPolicy;
-use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
-use crate::log::single::reading::frames::Frames;
-use crate::log::single::writing::writer::unix_micros;
+use crate::log::format::frame_source::FrameSource;
+use crate::log::format::pack::ONLY_GAPS;
+use crate::log::format::record::TYPE_LOST;
+use crate::log::format::stored_batch::StorableRecords;
+use crate::log::packing::merge::GapPolicy;
+use crate::log::packing::options::MAX_ACTIVE_BYTES;
+use crate::log::reading::frames::Frames;
+use crate::log::types::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogError, Offset};
+use crate::log::writing::writer::unix_micros;
 
 /// Frames are handed to the log in pieces of this size, which stay in the processor's cache.
 const WRITE_BYTES: usize = 256 << 10;

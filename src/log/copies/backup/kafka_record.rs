@@ -2,12 +2,12 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use crate::log::base::format::frame::{self, Stamp};
-use crate::log::base::format::headers::Header;
-use crate::log::base::format::record::{NewRecord, RecordRef};
-use crate::log::base::format::reserved_headers::{MAX_CREATED_BYTES, Reserved};
-use crate::log::base::format::stored_batch::StorableRecords;
-use crate::log::base::types::{MAX_TIME_AHEAD_US, Offset};
+use crate::log::format::frame::{self, Stamp};
+use crate::log::format::headers::Header;
+use crate::log::format::record::{NewRecord, RecordRef};
+use crate::log::format::reserved_headers::{MAX_CREATED_BYTES, Reserved};
+use crate::log::format::stored_batch::StorableRecords;
+use crate::log::types::{MAX_TIME_AHEAD_US, Offset};
 
 /// A record as a Kafka consumer sees it. `H` iterates over the names and values of its headers.
 #[derive(Clone, Debug)]

@@ -7,13 +7,13 @@ use std::io;
 use super::BackupDir;
 use super::as_of::AsOf;
 use super::source_starts::{read_notes, write_notes};
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader};
-use crate::log::base::system::dir::KAFKA_SOURCE_FILE;
-use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::{LogError, LogId, LogName, Offset};
 use crate::log::catalog::codec::repeated;
-use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
+use crate::log::system::dir::KAFKA_SOURCE_FILE;
+use crate::log::system::fs::{self, Access};
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 const FINAL_ENDS_FILE: &str = "final-ends";
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::log::catalog::{Catalog, ProducerEpoch, TransactionState};
-use crate::log::single::transactions::TransactionOutcome;
+use crate::log::transactions::TransactionOutcome;
 
 /// What a copy keeps of one transactional id.
 #[derive(Clone, Copy, Debug)]

@@ -12,20 +12,20 @@ use std::sync::Arc;
 
 use super::shared_mark::{MarkHold, SharedMark};
 use crate::locks::Mutex;
-use crate::log::base::format::frame::{self, Stamp};
-use crate::log::base::format::pack::ONLY_GAPS;
-use crate::log::base::format::record::{NewRecord, TYPE_LOST};
-use crate::log::base::system::dir::{LogDir, SegmentFiles};
-use crate::log::base::types::{GapList, LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::copies::receiver::Receiver;
+use crate::log::format::frame::{self, Stamp};
+use crate::log::format::pack::ONLY_GAPS;
+use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::log::Log;
-use crate::log::single::bounds::{Bounds, lost_start_damage};
-use crate::log::single::opening::inventory;
-use crate::log::single::packing::merge::GapPolicy;
-use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
-use crate::log::single::reading::frames::{FrameForm, Frames, tag_before};
-use crate::log::single::transactions::{Numbers, Outcomes};
+use crate::log::opening::inventory;
+use crate::log::packing::merge::GapPolicy;
+use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
+use crate::log::reading::frames::{FrameForm, Frames, tag_before};
+use crate::log::segment::bounds::{Bounds, lost_start_damage};
+use crate::log::system::dir::{LogDir, SegmentFiles};
+use crate::log::transactions::{Numbers, Outcomes};
+use crate::log::types::{GapList, LogError, Offset};
 
 /// With `--follow`, a backup compacts a log again once the log has doubled in size and has grown by at least this much.
 const MIN_DIRTY_BYTES: u64 = 16 << 20;

@@ -10,11 +10,11 @@
 use std::ops::RangeInclusive;
 
 use super::{BackupDir, LogCopy};
-use crate::log::base::raft::RaftDir;
-use crate::log::base::types::{LogError, LogName, Offset};
 use crate::log::catalog::LogEntry;
-use crate::log::handles::catalog_reader::CatalogReader;
-use crate::log::single::transactions::{AbortedRange, Fate, Numbers, OUTCOMES_FILE, Outcomes};
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::raft::RaftDir;
+use crate::log::transactions::{AbortedRange, Fate, Numbers, OUTCOMES_FILE, Outcomes};
+use crate::log::types::{LogError, LogName, Offset};
 
 /// What the source of a backup knows about the transactions of one log.
 #[derive(Debug)]

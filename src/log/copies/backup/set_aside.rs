@@ -9,12 +9,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::BackupDir;
-use crate::log::base::system::dir::{LogDir, SET_ASIDE_FILE};
-use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::{LogError, LogId, LogName};
 use crate::log::catalog::{Catalog, CatalogFile, LogEntry};
-use crate::log::handles::catalog_reader::CatalogReader;
-use crate::log::handles::reader::LogReader;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::directory::reader::LogReader;
+use crate::log::system::dir::{LogDir, SET_ASIDE_FILE};
+use crate::log::system::fs::{self, Access};
+use crate::log::types::{LogError, LogId, LogName};
 
 /// The file in `logs/` that lists the cursors which the source has deleted.
 const DELETED_CURSORS_FILE: &str = "deleted-cursors";

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use crate::locks::Mutex;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::LogError;
+use crate::log::system::dir::LogDir;
+use crate::log::types::LogError;
 
 #[derive(Debug)]
 pub(super) struct SharedMark {

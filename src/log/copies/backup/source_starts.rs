@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::BackupDir;
-use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::catalog::{LogEntry, LogSettings, LogsFolder};
-use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::system::fs::{self, Access};
+use crate::log::types::{LogError, LogId, Offset};
 
 const FILE: &str = "source-starts";
 

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::base::format::frame::{self, Stamp};
 use crate::log::catalog::Edit;
 use crate::log::copies::receiver::Receiver;
+use crate::log::format::frame::{self, Stamp};
 use crate::log::fs::FileSystem;
 use crate::log::{
     CatalogReader, CursorUpdate, Frames, Log, LogConfig, LogName, LogSet, LogSettings, NewRecord,

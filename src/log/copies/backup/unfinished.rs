@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 
 use super::BackupDir;
-use crate::log::base::system::dir::BACKUP_ID_FILE;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
-use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::system::dir::BACKUP_ID_FILE;
+use crate::log::types::{LogError, Offset};
 
 impl BackupDir {
     /// Marks a named log that is about to be created, durably.

@@ -5,11 +5,11 @@ use std::ops::Range;
 
 use super::key::Key;
 use super::pack_info::PackInfo;
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED};
-use crate::log::base::types::{LogError, LogId};
 use crate::log::catalog::ObjectId;
 use crate::log::catalog::codec::repeated;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED};
+use crate::log::types::{LogError, LogId};
 
 /// The content of an increment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,9 +3,9 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use crate::log::base::format::message::DecodeError;
-use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::catalog::ObjectId;
+use crate::log::format::message::DecodeError;
+use crate::log::types::{LogError, LogId, Offset};
 
 /// The name of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

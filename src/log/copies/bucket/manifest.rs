@@ -11,12 +11,12 @@ use std::sync::Arc;
 
 use super::key::Key;
 use super::pack_info::{PackInfo, StoredPack};
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::catalog::codec::{self, repeated};
 use crate::log::catalog::{Catalog, LogEntry, ObjectId};
-use crate::log::single::transactions::Outcomes;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::transactions::Outcomes;
+use crate::log::types::{LogError, LogId, Offset};
 
 /// One backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use crate::locks::Mutex;
-use crate::log::base::system::fs::{Access, Mapping, StorageFile};
+use crate::log::system::fs::{Access, Mapping, StorageFile};
 
 /// The bytes of a pack, of which only some may be in memory.
 pub(crate) trait PackBytes: Debug + Send + Sync {

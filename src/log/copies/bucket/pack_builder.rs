@@ -7,14 +7,14 @@ use std::sync::Arc;
 use super::memory_file::MemoryFile;
 use super::pack_info::PackInfo;
 use crate::locks::Mutex;
-use crate::log::base::format::compression::CAN_COMPRESS;
-use crate::log::base::format::frame_source::FrameSource;
-use crate::log::base::format::pack::PackHead;
-use crate::log::base::types::{LogError, Offset};
+use crate::log::format::compression::CAN_COMPRESS;
+use crate::log::format::frame_source::FrameSource;
+use crate::log::format::pack::PackHead;
+use crate::log::packing::frame_copy::copy_frames;
+use crate::log::packing::new_pack::verify;
+use crate::log::reading::frames::Frames;
 use crate::log::segment::pack::writer::{PackLayout, PackWriter};
-use crate::log::single::packing::frame_copy::copy_frames;
-use crate::log::single::packing::new_pack::verify;
-use crate::log::single::reading::frames::Frames;
+use crate::log::types::{LogError, Offset};
 
 /// What messages call the pack.
 const NAME: &str = "a pack for the bucket";

@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use super::key::Key;
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::format::pack::PackHead;
-use crate::log::base::types::{LogId, Offset};
 use crate::log::catalog::ObjectId;
-use crate::log::single::reading::segment_size::SegmentSize;
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::format::pack::PackHead;
+use crate::log::reading::segment_size::SegmentSize;
+use crate::log::types::{LogId, Offset};
 
 /// The description of a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use super::memory_file::{MemoryFile, PackBytes};
 use super::pack_info::PackInfo;
-use crate::log::base::format::pack::{HEAD_BYTES, PackHead};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{OsFileSystem, StorageFile, read_full};
-use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
+use crate::log::format::pack::{HEAD_BYTES, PackHead};
 use crate::log::log::CommittedLog;
+use crate::log::reading::frames::Frames;
+use crate::log::reading::view::View;
 use crate::log::segment::Segment;
 use crate::log::segment::pack::Pack;
-use crate::log::single::reading::frames::Frames;
-use crate::log::single::reading::view::View;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{OsFileSystem, StorageFile, read_full};
+use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
 
 /// An open pack of a bucket.
 #[derive(Debug)]

@@ -7,11 +7,11 @@
 use std::time::Duration;
 
 use super::key::Key;
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::base::types::LogError;
 use crate::log::catalog::ObjectId;
 use crate::log::catalog::codec::repeated;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::types::LogError;
 
 const SECOND_US: u64 = 1_000_000;
 

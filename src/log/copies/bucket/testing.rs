@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{Key, PackBuilder, PackInfo};
-use crate::log::base::format::frame::{self, Stamp};
+use crate::log::format::frame::{self, Stamp};
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::{Frames, NewRecord, Offset};
 

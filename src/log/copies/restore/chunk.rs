@@ -5,19 +5,19 @@
 
 use std::ops::Range;
 
-use crate::log::base::format::frame::{self, BatchFields};
-use crate::log::base::format::frame_source::FrameSource;
-use crate::log::base::format::message::{DecodeError, MessageReader, MessageWriter};
-use crate::log::base::format::pack::{ONLY_GAPS, split_frame};
-use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::format::reserved_headers::MAX_CREATED_BYTES;
-use crate::log::base::types::{CatalogError, LogError, Offset};
 use crate::log::catalog::Extent;
+use crate::log::format::frame::{self, BatchFields};
+use crate::log::format::frame_source::FrameSource;
+use crate::log::format::message::{DecodeError, MessageReader, MessageWriter};
+use crate::log::format::pack::{ONLY_GAPS, split_frame};
+use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
 use crate::log::log::Log;
+use crate::log::reading::frames::Frames;
 use crate::log::segment::pack::writer::PackLayout;
-use crate::log::single::reading::frames::Frames;
-use crate::log::single::writing::received::ReceivedBatch;
-use crate::log::single::writing::writer::WriteBuffer;
+use crate::log::types::{CatalogError, LogError, Offset};
+use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::writer::WriteBuffer;
 
 /// The highest end of a restored log. It leaves room for appends within Kafka's signed offsets.
 pub(in crate::log::copies) const MAX_END: Offset = Offset(1 << 62);

@@ -6,11 +6,11 @@ use std::ops::Range;
 
 use super::live::records;
 use super::source::ChunkReader;
-use crate::log::base::format::pack::ONLY_GAPS;
-use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::copies::backup::outcomes::SourceOutcomes;
-use crate::log::single::transactions::Fate;
+use crate::log::format::pack::ONLY_GAPS;
+use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::transactions::Fate;
+use crate::log::types::{LogError, LogId, Offset};
 
 /// What is known about the damaged log.
 pub(crate) struct DamagedLog<'a> {

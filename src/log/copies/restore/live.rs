@@ -7,15 +7,15 @@ use std::iter;
 
 use super::chunk::ChunkHead;
 use super::source::{MAX_CHUNK_BYTES, chunk_of, lowered};
-use crate::log::base::format::frame;
-use crate::log::base::format::pack::split_frame;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::types::{CatalogError, LogError, Offset};
 use crate::log::catalog::Baseline;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
-use crate::log::single::reading::frames::Frames;
-use crate::log::single::reading::segment_size::share;
-use crate::log::single::transactions::Fate;
+use crate::log::format::frame;
+use crate::log::format::pack::split_frame;
+use crate::log::format::record::RecordRef;
+use crate::log::reading::frames::Frames;
+use crate::log::reading::segment_size::share;
+use crate::log::transactions::Fate;
+use crate::log::types::{CatalogError, LogError, Offset};
 
 /// The head and the frames of a chunk that this process has made.
 pub(crate) type Part = (ChunkHead, Vec<u8>);

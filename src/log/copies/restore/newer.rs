@@ -11,8 +11,8 @@ use std::ops::Range;
 use super::chunk::ChunkHead;
 use super::live::{Part, records};
 use super::source::{MAX_CHUNK_BYTES, encode_bare};
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::types::Offset;
+use crate::log::format::record::RecordRef;
+use crate::log::types::Offset;
 
 /// All partitions are open at once, so they share the offsets of the first read, and the size of the later ones.
 const FIRST_READ_OFFSETS: u64 = 1024;

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::chunk::MAX_END;
-use crate::log::base::format::message::{MessageReader, MessageWriter};
-use crate::log::base::types::{CatalogError, LogError, Offset};
 use crate::log::catalog::{Change, CursorUpdate, GroupChange, LogEntry, codec};
+use crate::log::format::message::{MessageReader, MessageWriter};
+use crate::log::types::{CatalogError, LogError, Offset};
 
 /// The longest string that Kafka's protocol can carry.
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use super::chunk::ChunkHead;
 use super::source::{ChunkReader, SourceLog};
-use crate::log::base::format::pack::ONLY_GAPS;
-use crate::log::base::types::{LogError, MAX_TIME_AHEAD_US, Offset, max_segment_age};
 use crate::log::catalog::max_segment_bytes;
 use crate::log::copies::bucket::PackBuilder;
-use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::format::pack::ONLY_GAPS;
+use crate::log::reading::frames::Frames;
 use crate::log::segment::pack::writer::PackLayout;
-use crate::log::single::reading::frames::Frames;
+use crate::log::types::{LogError, MAX_TIME_AHEAD_US, Offset, max_segment_age};
 
 /// Sizes are measured backwards, in steps of about this many bytes of frames. Smaller steps would compress worse than
 /// the server's blocks do.

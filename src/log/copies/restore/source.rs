@@ -6,19 +6,19 @@ use std::ops::Range;
 
 use super::chunk::{ChunkHead, UNSYNCED};
 use super::restored_log::RestoredLog;
-use crate::log::base::format::frame::{self, MAX_OVERHEAD_BYTES, Stamp};
-use crate::log::base::format::pack::split_frame;
-use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::types::{CatalogError, LogError, LogName, Offset};
 use crate::log::catalog::{Baseline, Catalog, Change, Cursor, LogEntry, SettingsChange};
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::gap_rule::Gaps;
-use crate::log::handles::catalog_reader::CatalogReader;
-use crate::log::handles::reader::LogReader;
-use crate::log::single::reading::frames::Frames;
-use crate::log::single::reading::segment_size::share;
-use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::transactions::Fate;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::directory::reader::LogReader;
+use crate::log::format::frame::{self, MAX_OVERHEAD_BYTES, Stamp};
+use crate::log::format::pack::split_frame;
+use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::reading::frames::Frames;
+use crate::log::reading::segment_size::share;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::transactions::Fate;
+use crate::log::types::{CatalogError, LogError, LogName, Offset};
 
 /// A chunk has at most this many bytes of frames, or one record. Every server accepts a message of that size.
 pub(super) const MAX_CHUNK_BYTES: u64 = 3 << 20;

@@ -3,7 +3,7 @@
 use super::chunk::Chunk;
 use super::restored_log::RestoredLog;
 use super::swap::Swap;
-use crate::log::base::types::{LogId, LogName};
+use crate::log::types::{LogId, LogName};
 
 /// One request of a restore.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::restored_log::RestoredLog;
-use crate::log::base::types::{CatalogError, Offset};
 use crate::log::catalog::{Change, LogEntry, Successor};
+use crate::log::types::{CatalogError, Offset};
 
 /// How long a swap that has failed may pause the appends to its topics.
 pub(crate) const MAX_PAUSE: Duration = Duration::from_secs(3);

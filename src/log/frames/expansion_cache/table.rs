@@ -13,8 +13,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::log::base::types::Offset;
 use crate::log::frames::slice::Slice;
+use crate::log::types::Offset;
 
 /// A lookup goes through all entries of its log.
 const MAX_ENTRIES_PER_LOG: usize = 32;

@@ -5,15 +5,15 @@
 
 use super::run::RunRequest;
 use super::{FrameCursor, RecordPosition, first_frame};
-use crate::log::base::format::frame;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::uncompressed_records::UncompressedRecords;
-use crate::log::base::format::stored_batch::{Place, StoredBatch, StoredFrame};
-use crate::log::base::types::{Offset, Position};
+use crate::log::format::frame;
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::uncompressed_records::UncompressedRecords;
+use crate::log::format::stored_batch::{Place, StoredBatch, StoredFrame};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_reader::FrameReader;
 use crate::log::frames::selection::Sieve;
 use crate::log::frames::uncompressed_batch::UncompressedBatch;
+use crate::log::types::{Offset, Position};
 
 impl FrameCursor {
     /// A cursor at the start of an uncompressed batch, which takes over the reader of its outline.

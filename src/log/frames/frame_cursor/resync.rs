@@ -3,12 +3,12 @@
 use std::io;
 
 use super::{FrameCursor, RecordPosition};
-use crate::log::base::format::frame::{self, PREFIX_BYTES, VALUE_HEAD_BYTES};
-use crate::log::base::format::frame_search::find_head;
-use crate::log::base::types::{CorruptReason, Offset, Position};
+use crate::log::format::frame::{self, PREFIX_BYTES, VALUE_HEAD_BYTES};
+use crate::log::format::frame_search::find_head;
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_summary::FrameSummary;
 use crate::log::index::Index;
+use crate::log::types::{CorruptReason, Offset, Position};
 
 /// How many bytes a search for frames looks at together. Few, since reading a frame that is found
 /// may move the buffer.
@@ -200,9 +200,9 @@ impl FrameCursor {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::base::format::frame::Stamp;
-    use crate::log::base::format::record::NewRecord;
-    use crate::log::base::system::fs::testing::file_of;
+    use crate::log::format::frame::Stamp;
+    use crate::log::format::record::NewRecord;
+    use crate::log::system::fs::testing::file_of;
 
     #[test]
     fn a_search_is_as_thorough_after_a_long_scan() {

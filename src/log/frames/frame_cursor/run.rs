@@ -6,10 +6,10 @@
 use std::mem;
 
 use super::{FrameCursor, RecordPosition, first_frame};
-use crate::log::base::format::frame;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::types::{Offset, Position};
+use crate::log::format::frame;
+use crate::log::format::record::RecordRef;
 use crate::log::frames::selection::{Selector, Sieve};
+use crate::log::types::{Offset, Position};
 
 /// Where a run ends at the latest, and which of its records are offered.
 #[derive(Clone, Copy)]

@@ -5,17 +5,16 @@ mod golden;
 mod other_process;
 pub(in crate::log::log) mod scene;
 
-use std::fs;
 use std::ops::Range;
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use self::scene::{ABORT, COMMIT, Scene, drawing, offsets, offsets_in_runs};
-use crate::log::base::format::record::NewRecord;
-use crate::log::base::types::{CatalogError, Durability, LogError, Offset, TransactionError};
 use crate::log::checking::verify::verify;
 use crate::log::copies::receiver::Receiver;
-use crate::log::single::transactions::Fate;
+use crate::log::format::record::NewRecord;
+use crate::log::transactions::Fate;
+use crate::log::types::{CatalogError, Durability, LogError, Offset, TransactionError};
 use crate::log::{Frames, Log, LogConfig, PackOptions, Verdict};
 
 #[test]

@@ -1,10 +1,11 @@
 //! A batch of an idempotent producer: its sender's claims, and a table's entry for it.
 
-pub(crate) use crate::log::base::format::content::Content;
-use crate::log::base::format::producer::ProducerStamp;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::StoredBatch;
-use crate::log::base::types::Offset;
+use crate::log::format::producer::ProducerStamp;
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::StoredBatch;
+use crate::log::types::Offset;
+
+pub(crate) use crate::log::format::content::Content;
 
 /// Sequences count records, modulo this number, as in Kafka.
 pub(crate) const SEQUENCE_MODULUS: u64 = 1 << 31;

@@ -5,13 +5,13 @@
 
 use super::batch::{Content, ProducerBatch};
 use super::table::ProducerTable;
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader};
-use crate::log::base::format::producer::ProducerStamp;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{self, Access};
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::codec::repeated;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
+use crate::log::format::producer::ProducerStamp;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{self, Access};
+use crate::log::types::{LogError, Offset};
 
 /// More than the fullest table takes.
 const MAX_BYTES: u64 = 8 << 20;

@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 
 use super::batch::{Content, KEY_EPOCH, ProducerBatch, ProducerId};
-use crate::log::base::format::producer::ProducerStamp;
-use crate::log::base::types::Offset;
+use crate::log::format::producer::ProducerStamp;
+use crate::log::types::Offset;
 
 /// The batches of keys, from the oldest to the newest.
 #[derive(Clone, Debug, Default)]

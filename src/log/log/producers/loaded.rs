@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use super::batch::{BatchFinder, ProducerBatch};
 use super::scan::{self, Older};
 use super::table::ProducerTable;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
-use crate::log::single::writing::received::{Received, ReceivedBatch};
+use crate::log::types::{LogError, Offset};
+use crate::log::writing::received::{Received, ReceivedBatch};
 
 /// A table is idle once it hasn't been used for this long.
 pub(crate) const IDLE_TIME: Duration = Duration::from_secs(60);

@@ -13,11 +13,11 @@ use super::loaded::{Closed, LoadedTable};
 use super::table::ProducerTable;
 use super::{scan, transfer};
 use crate::locks::Mutex;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::Access;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
-use crate::log::single::reading::frames::tag_before;
+use crate::log::reading::frames::tag_before;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::Access;
+use crate::log::types::{LogError, Offset};
 
 /// Fewer bytes of frames are scanned faster than a file is replaced.
 const MIN_UNSAVED_BYTES: u64 = 64 << 10;

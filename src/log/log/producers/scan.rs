@@ -6,10 +6,10 @@ use std::ops::Range;
 use super::batch::{BatchFinder, ProducerBatch};
 use super::file::{SavedTable, discard};
 use super::table::ProducerTable;
-use crate::log::base::types::{CommitPolicy, LogError, Offset};
 use crate::log::log::Log;
-use crate::log::single::reading::frames::tag_before;
-use crate::log::single::reading::scan::ScanItem;
+use crate::log::reading::frames::tag_before;
+use crate::log::reading::scan::ScanItem;
+use crate::log::types::{CommitPolicy, LogError, Offset};
 
 /// The producers of the records before some offset.
 pub(super) struct Older {

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use super::batch::{Claim, Content, KEY_EPOCH, ProducerBatch, ProducerId};
 use super::key_ring::KeyRing;
-use crate::log::base::format::producer::ProducerStamp;
-use crate::log::base::types::{Offset, ProducerError};
+use crate::log::format::producer::ProducerStamp;
+use crate::log::types::{Offset, ProducerError};
 
 /// How many batches of a producer are remembered: as many as Kafka's clients keep in flight.
 const BATCHES_PER_PRODUCER: usize = 5;

@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use super::file::SavedTable;
 use super::*;
-use crate::log::base::format::producer::ProducerStamp;
-use crate::log::base::types::{LogConfig, Offset, SyncPolicy};
+use crate::log::format::producer::ProducerStamp;
+use crate::log::types::{LogConfig, Offset, SyncPolicy};
 use crate::log::{Append, Consent, Log, NewRecord, repair};
 
 fn stamp(id: u8, epoch: u16, sequence: u32) -> ProducerStamp {

@@ -6,11 +6,11 @@
 use super::budget::DEFAULT_DEDUP_BYTES;
 use super::file::SavedTable;
 use super::scan::frame_bytes;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::LogError;
 use crate::log::log::Log;
-use crate::log::single::reading::frames::tag_before;
-use crate::log::single::reading::view::View;
+use crate::log::reading::frames::tag_before;
+use crate::log::reading::view::View;
+use crate::log::system::dir::LogDir;
+use crate::log::types::LogError;
 
 /// Whether a table was saved for this log, and reaches the records that compaction has left untouched.
 fn fits(saved: &SavedTable, view: &View) -> Result<bool, LogError> {

@@ -8,9 +8,9 @@ use super::file::SavedTable;
 use super::log_producers::report;
 use super::scan::{self, Older};
 use super::table::ProducerTable;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::log::Log;
-use crate::log::single::reading::frames::tag_before;
+use crate::log::reading::frames::tag_before;
+use crate::log::types::{LogError, Offset};
 
 /// Makes the table durable up to the log's end, if the log has producers.
 pub(in crate::log) fn save_before_compaction(log: &Log) -> Result<(), LogError> {

@@ -29,10 +29,10 @@ use std::sync::Arc;
 use self::memory_disk::MemoryDisk;
 use self::producer::Produced;
 use self::random::Random;
-use crate::log::base::format::record::NewRecord;
-use crate::log::base::simulated::{memory_disk, random};
 use crate::log::for_tests::verify_on;
+use crate::log::format::record::NewRecord;
 use crate::log::log::producers::Content;
+use crate::log::system::simulated::{memory_disk, random};
 use crate::log::{
     Appended, BatchCodec, Log, LogConfig, LogError, LogReader, Offset, Origin, ProducerStamp,
     Record, Scan, StorableRecords, Verdict, WriteBuffer,

@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{CatalogError, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Extent, StoredLog};
-use crate::log::handles::open_logs::{Files, LogFiles};
+use crate::log::directory::open_logs::{Files, LogFiles};
 use crate::log::log::Log;
 use crate::log::log::producers::{LogProducers, ProducerBudget};
+use crate::log::reading::view::SegmentInfo;
 use crate::log::segment::own_store::FirstFrame;
-use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::transactions::Numbers;
+use crate::log::system::dir::LogDir;
+use crate::log::transactions::Numbers;
+use crate::log::types::{CatalogError, LogError, LogId, LogName, Offset};
 
 /// A log that the applier writes.
 #[derive(Debug)]

@@ -7,15 +7,15 @@ use super::applied_log::AppliedLog;
 use super::round::Command;
 use super::wal_entry::WalEntry;
 use super::{Replica, State};
-use crate::log::base::format::frame_source::FrameSource;
-use crate::log::base::format::message::DecodeError;
-use crate::log::base::types::{EntryId, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Catalog, Edit, Extent, LogEntry};
 use crate::log::copies::restore::Chunk;
+use crate::log::format::frame_source::FrameSource;
+use crate::log::format::message::DecodeError;
 use crate::log::log::Log;
-use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::writing::received::ReceivedBatch;
-use crate::log::single::writing::writer::WriteBuffer;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
+use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::writer::WriteBuffer;
 
 impl Replica {
     /// Applies the next entry, and calls `changed` for each log that it creates, appends to or deletes, or whose

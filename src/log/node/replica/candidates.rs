@@ -1,4 +1,4 @@
-//! The segments that end too early, and what the peers have said about them. `single/opening/survey.rs` finds them.
+//! The segments that end too early, and what the peers have said about them. `opening/survey.rs` finds them.
 //!
 //! The node remembers each answer while it runs, so that closing a log doesn't withhold a confirmed segment again.
 
@@ -9,11 +9,11 @@ use std::sync::Arc;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use super::claim::{Claim, Confirmation};
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::types::{LogError, LogId, Offset};
+use crate::log::format::record::RecordRef;
 use crate::log::log::Log;
-use crate::log::single::bounds::lost_start_damage;
-use crate::log::single::opening::survey::Candidate;
+use crate::log::opening::survey::Candidate;
+use crate::log::segment::bounds::lost_start_damage;
+use crate::log::types::{LogError, LogId, Offset};
 
 fn keys_of(log: LogId) -> RangeInclusive<(LogId, Offset)> {
     (log, Offset(0))..=(log, Offset(u64::MAX))

@@ -6,11 +6,11 @@ use std::time::Duration;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use super::producers::TableCopies;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::overlap::overlap_syncs;
-use crate::log::base::types::{LogError, Offset, check_removal};
 use crate::log::catalog::{Checkpoint, StoredLog};
 use crate::log::node::wal::Boundary;
+use crate::log::raft::RaftDir;
+use crate::log::system::overlap::overlap_syncs;
+use crate::log::types::{LogError, Offset, check_removal};
 
 /// How long an applied entry may wait for a checkpoint.
 const MAX_WAIT: Duration = Duration::from_secs(60);

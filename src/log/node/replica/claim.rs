@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::base::types::{LogId, Offset};
-use crate::log::single::opening::survey::Candidate;
+use crate::log::opening::survey::Candidate;
+use crate::log::types::{LogId, Offset};
 
 /// The segments that end too early, by their log and their base offset. Those without a confirmation are pending.
 pub(super) type Candidates = BTreeMap<(LogId, Offset), (Candidate, Option<Confirmation>)>;

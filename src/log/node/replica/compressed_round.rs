@@ -6,8 +6,8 @@
 //! Invariant: a compressed round creates no log, so its size alone bounds the disk space that it needs.
 
 use super::round::{Command, Round};
-use crate::log::base::format::compression;
-use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::format::compression;
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 
 /// The largest round that may be compressed, and so the most memory that the result of decompressing one takes.
 pub(super) const MAX_PLAIN_BYTES: usize = 8 << 20;

@@ -4,11 +4,11 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::base::types::{
+use crate::log::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
+use crate::log::types::{
     Commit, CommitPolicy, LogConfig, LogError, LogId, LogName, MAX_RECORD_BYTES_LIMIT, Observer,
     ObserverHandle, Recovery, RecoveryProgress, SyncPolicy,
 };
-use crate::log::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
 
 /// The default limit on the size of the WAL.
 pub(crate) const DEFAULT_WAL_BYTES: u64 = 1 << 30;

@@ -9,18 +9,18 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::config::ReplicaConfig;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::FileSystem;
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{LogConfig, LogError, LogId, Offset};
 use crate::log::catalog::{Checkpoint, Extent, LogsFolder, StoredLog};
 use crate::log::checking::losses;
-use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
+use crate::log::directory::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::log::Log;
 use crate::log::node::wal::{Boundary, Identity, MemberLog};
-use crate::log::single::bounds::Bounds;
-use crate::log::single::writing::writer::{Role, start_segment};
+use crate::log::raft::RaftDir;
+use crate::log::segment::bounds::Bounds;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::FileSystem;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{LogConfig, LogError, LogId, Offset};
+use crate::log::writing::writer::{Role, start_segment};
 
 /// The largest frame that nodes can send to each other.
 pub(crate) const MAX_FRAME_BYTES: u64 = 16 << 20;

@@ -4,11 +4,11 @@
 
 use std::path::Path;
 
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::Access;
-use crate::log::base::types::LogError;
 use crate::log::catalog::StoredLog;
 use crate::log::index::ENTRY_BYTES;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::Access;
+use crate::log::types::LogError;
 
 /// Removes what a log has after its end in the checkpoint, and its trimmed segments. Returns whether the index was
 /// longer, as it is in a log that was open when its node crashed.

@@ -1,7 +1,7 @@
 //! Opens a damaged log on a node that has peers. The damage becomes findings, as if reads had met it.
 //!
 //! Raft's safety doesn't rest on segments, but on the WAL, the vote and the checkpoint. The checkpoint says which
-//! offsets a log has, and the peers have its records. `single/opening/survey.rs` decides about the sealed segments.
+//! offsets a log has, and the peers have its records. `opening/survey.rs` decides about the sealed segments.
 //!
 //! Invariant: the log continues at the end that the node knows, so no offset is used twice.
 
@@ -9,15 +9,15 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use super::config::{ReplicaConfig, unsynced};
 use super::cut_back::roll_back;
-use crate::log::base::system::dir::{LogDir, QUARANTINE_DIR, SegmentFiles};
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{Extent, StoredLog};
 use crate::log::checking::replica::check_log;
 use crate::log::log::Log;
 use crate::log::node::wal::MemberLog;
-use crate::log::single::opening::segment_state::SegmentReport;
-use crate::log::single::opening::survey::{ends_at, examine_if_readable};
-use crate::log::single::reading::view::SegmentInfo;
+use crate::log::opening::segment_state::SegmentReport;
+use crate::log::opening::survey::{ends_at, examine_if_readable};
+use crate::log::reading::view::SegmentInfo;
+use crate::log::system::dir::{LogDir, QUARANTINE_DIR, SegmentFiles};
+use crate::log::types::{LogError, Offset};
 
 /// Whether the newest membership in the WAL has other nodes. This reads files, so it is only for a damaged log.
 pub(super) fn has_peers(root: &LogDir, config: &ReplicaConfig) -> bool {

@@ -2,8 +2,8 @@
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use crate::log::base::types::Offset;
-use crate::log::single::transactions::Outcomes;
+use crate::log::transactions::Outcomes;
+use crate::log::types::Offset;
 
 impl Replica {
     /// The first offset that clients can read, from the disk or from the bucket.

@@ -2,8 +2,8 @@
 //! but only as long as no node's disk goes back to an earlier state, as it does when it is restored from an image.
 
 use super::{Replica, State};
-use crate::log::base::types::EntryId;
 use crate::log::catalog::{Checkpoint, Extent};
+use crate::log::types::EntryId;
 
 /// The number of recent entries whose fingerprints are kept.
 const MAX_HISTORY: usize = 1 << 16;

@@ -10,21 +10,20 @@ use super::lost_dirs::LostDirs;
 use super::open::{check, check_named, lock_wal};
 use super::round::{Command, Round};
 use super::wal_entry::{EntryKind, WalEntry};
-use crate::log::base::format::frame_source::FrameSource;
-use crate::log::base::format::message::DecodeError;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{FileSystem, OsFileSystem};
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{EntryId, LogError, LogId, LogName};
-use crate::log::catalog::Edit;
-use crate::log::catalog::{Catalog, Checkpoint, LogsFolder, TransactionChange};
+use crate::log::catalog::{Catalog, Checkpoint, Edit, LogsFolder, TransactionChange};
 use crate::log::checking::losses;
 use crate::log::checking::replica::check_wal;
-use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::directory::catalog_reader::CatalogReader;
+use crate::log::format::frame_source::FrameSource;
+use crate::log::format::message::DecodeError;
 use crate::log::node::wal::{Entry, MemberLog, Payload, Seat, Summary};
-use crate::log::single::reading::scan::Scan;
-use crate::log::single::writing::received::ReceivedBatch;
+use crate::log::raft::RaftDir;
+use crate::log::reading::scan::Scan;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{EntryId, LogError, LogId, LogName};
+use crate::log::writing::received::ReceivedBatch;
 
 impl MemberLog {
     /// The identity and membership of the node in `dir`; `None` if it belongs to no cluster. The node may be running.

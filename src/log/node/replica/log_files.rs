@@ -6,15 +6,15 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use super::config::unsynced;
 use super::damaged_log::has_peers;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{LogConfig, LogError, Offset};
 use crate::log::catalog::Extent;
-use crate::log::handles::open_logs::Files;
+use crate::log::directory::open_logs::Files;
 use crate::log::log::Log;
-use crate::log::single::bounds::lost_start_damage;
-use crate::log::single::reading::view::SegmentInfo;
-use crate::log::single::writing::writer::Role;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::segment::bounds::lost_start_damage;
+use crate::log::system::dir::LogDir;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{LogConfig, LogError, Offset};
+use crate::log::writing::writer::Role;
 
 /// Opens a log that is synced only on request, and whose records are visible only once they are committed.
 pub(super) fn open_unsynced(dir: &LogDir, config: LogConfig) -> Result<Log, LogError> {

@@ -5,11 +5,11 @@
 
 use std::path::PathBuf;
 
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, LogId};
 use crate::log::catalog::{Checkpoint, LogEntry, LogsFolder};
 use crate::log::checking::replacement;
-use crate::log::single::transactions::Outcomes;
+use crate::log::system::dir::LogDir;
+use crate::log::transactions::Outcomes;
+use crate::log::types::{LogError, LogId};
 
 /// The named logs of a node whose directories are missing.
 #[derive(Debug, Default)]

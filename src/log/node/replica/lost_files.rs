@@ -9,10 +9,10 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use super::damaged_log::has_peers;
 use super::lost_dirs::LostDirs;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
 use crate::log::log::Log;
+use crate::log::raft::RaftDir;
 use crate::log::segment::Segment;
+use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
 
 impl Replica {
     /// Tells the observer of the error of an operation on a log, which may show damage. The log's files may be locked.

@@ -6,12 +6,12 @@
 use super::config::{READ_BYTES, ReplicaConfig};
 use super::create::{commit, create_wal, stored_end};
 use super::wal_entry::{EntryKind, WalEntry};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, LogId};
 use crate::log::catalog::Checkpoint;
 use crate::log::node::wal::{
     Control, Entry, Identity, MemberLog, Payload, StoredEntry, StoredPayload,
 };
+use crate::log::system::dir::LogDir;
+use crate::log::types::{LogError, LogId};
 
 /// Migrates the directory, and returns the new WAL, which is open.
 pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog, LogError> {

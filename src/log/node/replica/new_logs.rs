@@ -17,10 +17,10 @@ use std::sync::Arc;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use super::lost_dirs::lost_directory;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::Access;
-use crate::log::base::system::overlap::overlap_syncs;
-use crate::log::base::types::{LogError, LogId, LogName, Offset};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::Access;
+use crate::log::system::overlap::overlap_syncs;
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 impl Replica {
     /// Creates the directory of a new log, with an empty segment. After a full disk, the call can be repeated.

@@ -13,20 +13,20 @@ use super::lost_dirs::LostDirs;
 use super::wal_entry::WalEntry;
 use super::{Replica, State, migrate};
 use crate::locks::Mutex;
-use crate::log::base::format::item::FileKind;
-use crate::log::base::format::message::DecodeError;
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::FileSystem;
-use crate::log::base::system::overlap::overlap_syncs;
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{EntryId, LogError, LogId};
 use crate::log::catalog::{Ballast, Checkpoint, LogsFolder, SharedCatalog};
 use crate::log::checking::{losses, replacement, replica as checks};
-use crate::log::handles::open_logs::OpenLogs;
+use crate::log::directory::open_logs::OpenLogs;
+use crate::log::format::item::FileKind;
+use crate::log::format::message::DecodeError;
 use crate::log::log::producers::ProducerBudget;
 use crate::log::node::wal::{Boundary, MemberLog, StoredPayload};
-use crate::log::single::reading::view::SegmentInfo;
+use crate::log::raft::RaftDir;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::FileSystem;
+use crate::log::system::overlap::overlap_syncs;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{EntryId, LogError, LogId};
 
 /// Locks a node that has a WAL.
 pub(super) fn lock_wal(root: &LogDir) -> Result<WriterLock, LogError> {

@@ -10,14 +10,12 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs;
-use crate::log::base::types::{LogError, LogName, Offset};
 use crate::log::catalog::{Edit, Extent, LogEntry};
 use crate::log::log::Log;
-use crate::log::single::transactions::{
-    AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes,
-};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs;
+use crate::log::transactions::{AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes};
+use crate::log::types::{LogError, LogName, Offset};
 
 impl Replica {
     /// A log's transaction numbers in the newest catalog.

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{LogSettings, counted_for_hold};
 use crate::log::log::Log;
-use crate::log::single::packing::control::PassControl;
-use crate::log::single::packing::options::{PackOptions, PackProgress, Packed};
-use crate::log::single::reading::view::SegmentInfo;
+use crate::log::packing::control::PassControl;
+use crate::log::packing::options::{PackOptions, PackProgress, Packed};
+use crate::log::reading::view::SegmentInfo;
+use crate::log::types::{LogError, Offset};
 
 /// How long compaction of a log pauses after a peer has requested its frames. A peer that is still copying sends its
 /// next request within this time.

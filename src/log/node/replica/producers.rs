@@ -8,9 +8,9 @@ use std::time::Instant;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::locks::Mutex;
-use crate::log::base::system::overlap::overlap_syncs;
-use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::log::producers::{ProducerBudget, ProducerTable, TableCopy};
+use crate::log::system::overlap::overlap_syncs;
+use crate::log::types::{LogError, LogId, Offset};
 
 pub(super) type TableCopies = Vec<(Arc<AppliedLog>, TableCopy)>;
 

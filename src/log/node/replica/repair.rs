@@ -1,4 +1,4 @@
-//! The steps in which a node repairs a damaged segment. `single/packing/repair.rs` says which parts make a sound pack.
+//! The steps in which a node repairs a damaged segment. `packing/repair.rs` says which parts make a sound pack.
 //!
 //! A repair waits for peers, so it holds the log only during each step, and never delays a snapshot. Its pack is written
 //! in `raft/repair/`, where neither a pass nor the opening of the log can take it for a leftover.
@@ -15,14 +15,14 @@ use std::sync::atomic::Ordering;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use crate::log::base::system::dir::{LogDir, RAFT_DIR};
-use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::log::Log;
-use crate::log::single::bounds::lost_start_damage;
-use crate::log::single::packing::repair::{EarlyEnd, RepairedSegment, SegmentRepair};
-use crate::log::single::packing::repair_error::{Protection, RepairError};
-use crate::log::single::reading::frames::Frames;
+use crate::log::packing::repair::{EarlyEnd, RepairedSegment, SegmentRepair};
+use crate::log::packing::repair_error::{Protection, RepairError};
+use crate::log::reading::frames::Frames;
+use crate::log::segment::bounds::lost_start_damage;
+use crate::log::system::dir::{LogDir, RAFT_DIR};
+use crate::log::types::{LogError, Offset};
 
 /// Says what keeps the server from compacting an open log up to an offset, if anything does.
 type FindProtection<'a> =

@@ -5,10 +5,10 @@
 use std::io::ErrorKind;
 
 use super::Replica;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, LogId};
 use crate::log::catalog::Checkpoint;
 use crate::log::checking::replacement;
+use crate::log::system::dir::LogDir;
+use crate::log::types::{LogError, LogId};
 
 /// The suffix of a directory that was replaced. The directory is renamed before it is deleted, so that no reader sees a
 /// half-deleted log.

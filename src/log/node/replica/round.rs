@@ -4,21 +4,20 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::log::base::format::frame::{self, BatchFields, Stamp};
-use crate::log::base::format::message::{
-    DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
-};
-use crate::log::base::format::record::NewRecord;
-use crate::log::base::format::stored_batch::{StorableRecords, StoredBatch};
-use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
-use crate::log::catalog::access::{self};
 use crate::log::catalog::codec::{self, repeated, transactions};
 use crate::log::catalog::{
     Baselines, BucketState, Catalog, Definition, Edit, Eviction, Extent, LogEntry, LogSettings,
-    StoredFeature,
+    StoredFeature, access,
 };
 use crate::log::copies::restore::ChunkHead;
-use crate::log::single::writing::batch::Origin;
+use crate::log::format::frame::{self, BatchFields, Stamp};
+use crate::log::format::message::{
+    DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
+};
+use crate::log::format::record::NewRecord;
+use crate::log::format::stored_batch::{StorableRecords, StoredBatch};
+use crate::log::types::{CatalogError, LogId, LogName, Offset};
+use crate::log::writing::batch::Origin;
 
 /// The commands that the leader has decided together.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -6,14 +6,14 @@
 use std::ops::ControlFlow;
 
 use super::Replica;
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::raft::{Identity, RaftDir};
-use crate::log::base::system::rewriting::{FileFault, rewrite_if_damaged};
-use crate::log::base::types::LogError;
 use crate::log::catalog::Checkpoint;
 use crate::log::checking::scrub::{FileDamage, SegmentVerdict, check_store};
+use crate::log::format::item::{self, FileKind};
 use crate::log::log::Log;
-use crate::log::single::opening::examine::CheckDepth;
+use crate::log::opening::examine::CheckDepth;
+use crate::log::raft::{Identity, RaftDir};
+use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
+use crate::log::types::LogError;
 
 impl Replica {
     /// Writes damaged files anew, and returns the damage that remains. `on_read` gets the number of bytes after each

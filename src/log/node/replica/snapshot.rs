@@ -19,16 +19,15 @@ use super::applied_log::AppliedLog;
 use super::cut_back::roll_back;
 use super::damaged_log::check_segments;
 use super::log_files::open_unsynced;
-use super::replacing;
-use super::{Replica, State};
-use crate::log::base::system::dir::{LogDir, RAFT_DIR};
-use crate::log::base::types::{LogConfig, LogError, LogId, Offset};
+use super::{Replica, State, replacing};
 use crate::log::catalog::{Catalog, Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::copies::receiver::Receiver;
-use crate::log::handles::open_logs::Files;
+use crate::log::directory::open_logs::Files;
 use crate::log::log::Log;
-use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
-use crate::log::single::reading::frames::{FrameForm, Frames};
+use crate::log::packing::options::MAX_ACTIVE_BYTES;
+use crate::log::reading::frames::{FrameForm, Frames};
+use crate::log::system::dir::{LogDir, RAFT_DIR};
+use crate::log::types::{LogConfig, LogError, LogId, Offset};
 
 /// The records of one log that are being copied.
 #[derive(Debug)]

@@ -7,13 +7,13 @@ use std::borrow::Cow;
 
 use super::compressed_round::CompressedRound;
 use super::round::{Command, Round};
-use crate::log::base::format::frame;
-use crate::log::base::format::message::{DecodeError, MALFORMED};
-use crate::log::base::format::record::NewRecord;
-use crate::log::base::types::{LogId, Offset};
+use crate::log::format::frame;
+use crate::log::format::message::{DecodeError, MALFORMED};
+use crate::log::format::record::NewRecord;
 use crate::log::index::ENTRY_BYTES;
 use crate::log::node::wal::{StoredEntry, StoredPayload};
-use crate::log::single::writing::received::count_in_stored_batches;
+use crate::log::types::{LogId, Offset};
+use crate::log::writing::received::count_in_stored_batches;
 
 /// The encoding of an entry's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

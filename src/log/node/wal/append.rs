@@ -5,11 +5,11 @@ use std::iter;
 use super::entry::{Entry, Payload, Stored};
 use super::entry_index::Batch;
 use super::{MemberLog, RaftFiles};
-use crate::log::base::raft::{Control, ControlEntry};
-use crate::log::base::types::{EntryId, LogError};
-use crate::log::single::writing::batch::Origin;
-use crate::log::single::writing::received::ReceivedBatch;
-use crate::log::single::writing::writer::{Appended, Writer};
+use crate::log::raft::{Control, ControlEntry};
+use crate::log::types::{EntryId, LogError};
+use crate::log::writing::batch::Origin;
+use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::writer::{Appended, Writer};
 
 /// The results of appending the run of batches with which a call's entries begin.
 #[derive(Default)]

@@ -6,10 +6,10 @@
 
 use super::MemberLog;
 use super::read::entry_id;
-use crate::log::base::format::frame::BatchFields;
-use crate::log::base::raft::ControlLog;
-use crate::log::base::types::{EntryId, LogError, Offset};
-use crate::log::single::reading::scan::Scan;
+use crate::log::format::frame::BatchFields;
+use crate::log::raft::ControlLog;
+use crate::log::reading::scan::Scan;
+use crate::log::types::{EntryId, LogError, Offset};
 
 /// How many bytes of the newest records are read: more than can have been in flight at a crash.
 const MAX_CHECKED_BYTES: u64 = 64 << 20;

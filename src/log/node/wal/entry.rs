@@ -1,8 +1,8 @@
 //! Entries of a cluster's log: to be appended, and as they are stored.
 
-use crate::log::base::format::record::NewRecord;
-use crate::log::base::raft::Control;
-use crate::log::base::types::{EntryId, Offset};
+use crate::log::format::record::NewRecord;
+use crate::log::raft::Control;
+use crate::log::types::{EntryId, Offset};
 
 /// An entry to be appended.
 #[derive(Clone, Debug)]

@@ -5,8 +5,8 @@
 
 use std::collections::VecDeque;
 
-use crate::log::base::raft::{Boundary, ControlEntry, ControlLog};
-use crate::log::base::types::{EntryId, Offset};
+use crate::log::raft::{Boundary, ControlEntry, ControlLog};
+use crate::log::types::{EntryId, Offset};
 
 /// How many batches are cached. Followers that keep up ask for these.
 const MAX_RECENT: usize = 16 << 10;

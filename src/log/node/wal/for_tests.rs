@@ -4,12 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{Boundary, Identity, MemberLog};
-use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{FileSystem, OsFileSystem};
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{EntryId, LogConfig, LogError};
 use crate::log::checking::losses;
+use crate::log::raft::RaftDir;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{EntryId, LogConfig, LogError};
 
 impl MemberLog {
     /// Creates a new node, `node` of `cluster`, in an empty directory. The log begins after `snapshot`.

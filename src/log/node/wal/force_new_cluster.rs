@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{Entry, MemberLog, Payload};
-use crate::log::base::raft::{Control, DurableFile, FreshStart, Identity, RaftDir, Vote};
-use crate::log::base::system::fs::FileSystem;
-use crate::log::base::types::{EntryId, LogConfig, LogError};
+use crate::log::raft::{Control, DurableFile, FreshStart, Identity, RaftDir, Vote};
+use crate::log::system::fs::FileSystem;
+use crate::log::types::{EntryId, LogConfig, LogError};
 
 impl MemberLog {
     /// Forces a new cluster: makes the node in `dir` its only member, with the IDs `node` and `cluster`. All of its

@@ -3,11 +3,11 @@
 use super::MemberLog;
 use super::read::entry_id;
 use super::summary::{Seat, Summary};
-use crate::log::base::raft::{ControlLog, FreshStart, Identity, Pending, RaftDir};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{LogError, Offset};
 use crate::log::checking::losses::{self, view};
-use crate::log::single::reading::view::View;
+use crate::log::raft::{ControlLog, FreshStart, Identity, Pending, RaftDir};
+use crate::log::reading::view::View;
+use crate::log::system::dir::LogDir;
+use crate::log::types::{LogError, Offset};
 
 impl MemberLog {
     pub(in crate::log) fn seat_in(dir: &LogDir) -> Result<Seat, LogError> {

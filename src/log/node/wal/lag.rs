@@ -2,7 +2,7 @@
 
 use super::MemberLog;
 use super::entry::Lag;
-use crate::log::base::types::{LogError, Offset};
+use crate::log::types::{LogError, Offset};
 
 impl MemberLog {
     /// When the record at `offset` was appended, if it exists and can be read.

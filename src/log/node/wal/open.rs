@@ -6,18 +6,18 @@ use std::sync::Arc;
 use super::entry_index::EntryIndex;
 use super::{MemberLog, RaftFiles};
 use crate::locks::Mutex;
-use crate::log::base::raft::{
-    Boundary, CommittedFile, ControlLog, DurableFile, FreshStart, Identity, Journal, Pending,
-    RaftDir, Vote, Watermark,
-};
-use crate::log::base::system::dir::{Listing, LogDir};
-use crate::log::base::system::fs::{FileSystem, OsFileSystem};
-use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{CommitPolicy, EntryId, LogConfig, LogError, Offset, SyncPolicy};
 use crate::log::catalog::{CatalogFile, LogsFolder};
 use crate::log::checking::losses;
 use crate::log::log::Log;
-use crate::log::single::writing::writer::Role;
+use crate::log::raft::{
+    Boundary, CommittedFile, ControlLog, DurableFile, FreshStart, Identity, Journal, Pending,
+    RaftDir, Vote, Watermark,
+};
+use crate::log::system::dir::{Listing, LogDir};
+use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{CommitPolicy, EntryId, LogConfig, LogError, Offset, SyncPolicy};
+use crate::log::writing::writer::Role;
 
 impl MemberLog {
     /// Whether `dir` belongs to a cluster node.

@@ -4,7 +4,7 @@
 //! would need fresh memory. In a virtual machine, touching that can cost more than all the rest of an append.
 
 use super::MemberLog;
-use crate::log::base::types::Offset;
+use crate::log::types::Offset;
 
 /// This much of the newest entries stays cached, for followers that lag a little.
 const KEPT_BYTES: u64 = 16 << 20;

@@ -6,10 +6,10 @@ use std::ops::Range;
 use super::MemberLog;
 use super::entry::{StoredEntry, StoredPayload};
 use super::entry_index::Location;
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::raft::Control;
-use crate::log::base::types::{EntryId, LogError, Offset};
-use crate::log::single::reading::scan::Scan;
+use crate::log::format::record::RecordRef;
+use crate::log::raft::Control;
+use crate::log::reading::scan::Scan;
+use crate::log::types::{EntryId, LogError, Offset};
 
 impl MemberLog {
     /// Calls `find`, which looks entries up in several steps. Repeats it if entries were removed meanwhile, since it

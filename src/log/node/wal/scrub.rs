@@ -1,10 +1,10 @@
 //! The scrub of the Raft state without which a node doesn't start: the files `id`, `vote` and `control`.
 
 use super::MemberLog;
-use crate::log::base::format::item::{self, FileKind};
-use crate::log::base::raft::{Identity, Vote};
-use crate::log::base::system::rewriting::{FileFault, rewrite_if_damaged};
-use crate::log::base::types::LogError;
+use crate::log::format::item::{self, FileKind};
+use crate::log::raft::{Identity, Vote};
+use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
+use crate::log::types::LogError;
 
 impl MemberLog {
     /// Remembers the segment in which a read of entries has met damage, so that the node purges it soon.

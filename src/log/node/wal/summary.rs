@@ -1,7 +1,7 @@
 //! A summary of a node's directory, as plain data.
 
-use crate::log::base::raft::Identity;
-use crate::log::base::types::{EntryId, Offset};
+use crate::log::raft::Identity;
+use crate::log::types::{EntryId, Offset};
 
 /// A node's identity, and its view of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,8 +5,8 @@ mod damage;
 use tempfile::TempDir;
 
 use super::*;
-use crate::log::base::format::record::NewRecord;
-use crate::log::base::types::{LogConfig, Offset};
+use crate::log::format::record::NewRecord;
+use crate::log::types::{LogConfig, Offset};
 
 const WHO: (u64, u64) = (7, 70);
 

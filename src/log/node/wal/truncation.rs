@@ -2,8 +2,8 @@
 //! snapshot.
 
 use super::{MemberLog, RaftFiles};
-use crate::log::base::raft::{Boundary, Keep, Pending};
-use crate::log::base::types::{EntryId, LogError};
+use crate::log::raft::{Boundary, Keep, Pending};
+use crate::log::types::{EntryId, LogError};
 
 impl MemberLog {
     /// Truncates the tail: removes the entries after `index`, or all of them if it is `None`. Returns once the removal

@@ -2,8 +2,8 @@
 
 use super::MemberLog;
 use crate::locks::MutexGuard;
-use crate::log::base::raft::{CommittedEnd, DurableFile, Watermark};
-use crate::log::base::types::LogError;
+use crate::log::raft::{CommittedEnd, DurableFile, Watermark};
+use crate::log::types::LogError;
 
 impl MemberLog {
     /// A removal holds this lock from lowering the watermark until the index has dropped the entries, so that nobody

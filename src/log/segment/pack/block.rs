@@ -1,13 +1,12 @@
 //! A block of a pack, and the records in it. It is decompressed only when they are asked for.
 
-use crate::log::base::format::columns::{self, Columns};
-use crate::log::base::format::compression;
-use crate::log::base::format::frame;
-use crate::log::base::format::pack::{BlockHeader, BlockKind, MALFORMED_PACK, split_frame};
-use crate::log::base::format::record::RecordRef;
-use crate::log::base::format::stored_batch::StoredFrame;
-use crate::log::base::types::{CorruptReason, Offset};
+use crate::log::format::columns::{self, Columns};
+use crate::log::format::pack::{BlockHeader, BlockKind, MALFORMED_PACK, split_frame};
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::StoredFrame;
+use crate::log::format::{compression, frame};
 use crate::log::frames::expansion_cache::Key;
+use crate::log::types::{CorruptReason, Offset};
 
 /// The checksum with its tag, which follows the data of a block.
 const CHECKSUM_FIELD_BYTES: usize = 5;

@@ -6,15 +6,13 @@ use std::sync::Arc;
 
 use super::block::{Block, BlockStart};
 use super::{DamagedBlocks, Pack, Span};
-use crate::log::base::format::frame::{self, Stamp};
-use crate::log::base::format::pack::{
-    BlockHeader, BlockKind, HEAD_BYTES, MALFORMED_PACK, split_frame,
-};
-use crate::log::base::format::record::{NewRecord, TYPE_LOST};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::types::{CorruptReason, Offset, Position};
+use crate::log::format::frame::{self, Stamp};
+use crate::log::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, MALFORMED_PACK, split_frame};
+use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::frames::expansion_cache::Slices;
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
+use crate::log::system::dir::LogDir;
+use crate::log::types::{CorruptReason, Offset, Position};
 
 /// How many tombstones of a lost block are made at once.
 const MAX_TOMBSTONES: usize = 1024;

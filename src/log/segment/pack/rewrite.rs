@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use super::writer::{PackLayout, PackWriter};
 use super::{Pack, Span};
-use crate::log::base::format::pack::{BlockKind, PackHead};
-use crate::log::base::system::fs::StorageFile;
-use crate::log::base::types::Offset;
+use crate::log::format::pack::{BlockKind, PackHead};
 use crate::log::frames::frame_error::FrameError;
+use crate::log::system::fs::StorageFile;
+use crate::log::types::Offset;
 
 /// Writes to `file` a pack of `offsets`. Those that `source` doesn't cover are lost.
 pub(in crate::log) fn rewrite(

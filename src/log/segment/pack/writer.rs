@@ -6,15 +6,14 @@ use std::sync::Arc;
 
 use super::Pack;
 use super::block::Block;
-use crate::log::base::format::columns;
-use crate::log::base::format::compression;
-use crate::log::base::format::pack::{
+use crate::log::format::pack::{
     BlockHeader, BlockKind, HEAD_BYTES, MAX_DECODED_BYTES, PackHead, Table,
 };
-use crate::log::base::format::record::{RecordRef, TYPE_LOST};
-use crate::log::base::format::stored_batch::StoredFrame;
-use crate::log::base::system::fs::{StorageFile, write_full};
-use crate::log::base::types::Offset;
+use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::format::stored_batch::StoredFrame;
+use crate::log::format::{columns, compression};
+use crate::log::system::fs::{StorageFile, write_full};
+use crate::log::types::Offset;
 
 /// A raw block ends with the frame that passes this size. Larger blocks slow down random reads.
 const MIN_BLOCK_BYTES: usize = 32 << 10;

@@ -255,12 +255,11 @@ fn events(
 
 #[cfg(test)]
 mod tests {
-    use crate::log::{Log, LogConfig};
-    use crate::server::shutdown;
-    use crate::service::LocalLogSet;
-
     use super::super::range_reader::ReadLimits;
     use super::*;
+    use crate::log::{Log, LogConfig};
+    use crate::server::shutdown;
+    use crate::testing::standalone::LocalLogSet;
 
     #[tokio::test]
     async fn a_comment_is_sent_if_there_is_no_record() {

@@ -22,10 +22,11 @@ use crate::server::kafka::call::{Call, Client};
 use crate::server::kafka::decoded::DecodedRequest;
 use crate::server::kafka::watched::Watched;
 use crate::service::{
-    Backend, BucketAction, BucketStatus, Limits, LocalLogSet, LocalLogSetConfig, LogCopy,
-    LogRegistry, LogTable, Logs, Reply, Retention, ServiceError,
+    Backend, BucketAction, BucketStatus, Limits, LocalLogSetConfig, LogCopy, LogRegistry, LogTable,
+    Logs, Reply, Retention, ServiceError,
 };
 use crate::telemetry::Metrics;
+use crate::testing::standalone::LocalLogSet;
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::request::{Header, Request};
 use crate::wire::kafka::writer::Writer;

@@ -1,10 +1,10 @@
 //! A catalog with a group, compared with a golden file, and the changes that only a coordinator makes.
 
 use super::*;
-use crate::log::base::types::Offset;
 use crate::log::catalog::Change;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
+use crate::log::types::Offset;
 
 const GROUP: &str = "mailer";
 

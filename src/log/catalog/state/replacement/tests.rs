@@ -1,11 +1,11 @@
 //! The swap's conditions and cursors. The catalog has the topic `orders`, which the members of `mailer` consume.
 
 use super::*;
-use crate::log::base::types::Offset;
 use crate::log::catalog::change::{Change, GroupChange};
 use crate::log::catalog::cursor::{Cursor, CursorUpdate};
 use crate::log::catalog::settings::{LogSettings, SettingsChange};
 use crate::log::catalog::tail::replay;
+use crate::log::types::Offset;
 
 const GROUP: &str = "mailer";
 

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::log::base::format::item;
-use crate::log::base::format::message::MessageWriter;
-use crate::log::base::format::protobuf::Fields;
 use crate::log::copies::bucket::testing::{TIME_US, frames, golden, pack, pack_of_frames};
 use crate::log::copies::bucket::{
     BucketCopy, Committed, Increment, Key, Manifest, ManifestLog, Root, StoredIncrement,
     StoredPack, Unpacked,
 };
+use crate::log::format::item;
+use crate::log::format::message::MessageWriter;
+use crate::log::format::protobuf::Fields;
 use crate::log::fuzzing::catalog::as_item;
-use crate::log::single::transactions::{Numbers, Outcomes};
+use crate::log::transactions::{Numbers, Outcomes};
 use crate::log::{Catalog, Frames, LogError, LogId, LogName, LogSettings, ObjectId, Offset};
 
 const URL: &str = "s3://backups/prod";

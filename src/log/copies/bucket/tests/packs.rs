@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::base::format::frame::{self, BatchFields, Stamp};
-use crate::log::base::format::pack::{HEAD_BYTES, PackHead};
 use crate::log::copies::bucket::testing::{TIME_US, frames, pack, pack_of_frames};
 use crate::log::copies::bucket::{PackBuilder, PackInfo, PackReader};
+use crate::log::format::frame::{self, BatchFields, Stamp};
+use crate::log::format::pack::{HEAD_BYTES, PackHead};
 use crate::log::{Frames, LogError, LogReader, NewRecord, Offset, Verdict, verify};
 
 const PATH: &str = "s3://backups/pack";

@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use super::*;
-use crate::log::base::format::frame::Stamp;
-use crate::log::base::format::record::NewRecord;
 use crate::log::copies::restore::Chunk;
 use crate::log::copies::restore::chunk::UNSYNCED;
+use crate::log::format::frame::Stamp;
+use crate::log::format::record::NewRecord;
 
 /// A part whose records at these offsets have this value.
 fn part(range: Range<u64>, offsets: &[u64], value: &[u8]) -> Part {

@@ -3,9 +3,9 @@
 use std::fs;
 
 use super::scene::{COMMIT, Scene, drawing};
-use crate::log::base::format::record::NewRecord;
-use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset};
 use crate::log::checking::verify::verify;
+use crate::log::format::record::NewRecord;
+use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 use crate::log::{FindingKind, PackOptions, Scan};
 
 /// The drawing with nothing open, and with its abort only in the file.

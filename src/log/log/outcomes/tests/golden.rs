@@ -4,9 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::scene::offsets;
-use crate::log::base::format::frame::{self, Stamp};
 use crate::log::checking::verify::verify;
-use crate::log::single::transactions::{Numbers, Outcomes};
+use crate::log::format::frame::{self, Stamp};
+use crate::log::transactions::{Numbers, Outcomes};
 use crate::log::{LogReader, NewRecord, Offset};
 
 const RECORDS: [(&str, u64); 7] = [

@@ -7,10 +7,10 @@ use std::time::Duration;
 use std::{fmt, fs, io};
 
 use super::scene::{ABORT, COMMIT, Scene, drawing, offsets};
-use crate::log::base::types::{LogError, Offset};
 use crate::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, OsFileSystem, StorageFile};
-use crate::log::single::reading::visibility::ReadStop;
-use crate::log::single::transactions::Outcomes;
+use crate::log::reading::visibility::ReadStop;
+use crate::log::transactions::Outcomes;
+use crate::log::types::{LogError, Offset};
 use crate::log::{CatalogReader, LogReader};
 
 /// The real file system, for a reader. It calls a function before it opens a file.

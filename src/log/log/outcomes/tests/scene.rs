@@ -4,13 +4,12 @@ use std::path::PathBuf;
 
 use tempfile::TempDir;
 
-use crate::log::Origin;
-use crate::log::base::format::record::NewRecord;
-use crate::log::base::types::{LogConfig, LogError, LogName, Offset, SyncPolicy};
 use crate::log::catalog::{Change, LogEntry, TransactionChange};
-use crate::log::single::transactions::{OUTCOMES_FILE, TransactionOutcome};
-use crate::log::single::writing::writer::{Appended, WriteBuffer};
-use crate::log::{Log, LogReader, LogSet, LogSettings, Scan};
+use crate::log::format::record::NewRecord;
+use crate::log::transactions::{OUTCOMES_FILE, TransactionOutcome};
+use crate::log::types::{LogConfig, LogError, LogName, Offset, SyncPolicy};
+use crate::log::writing::writer::{Appended, WriteBuffer};
+use crate::log::{Log, LogReader, LogSet, LogSettings, Origin, Scan};
 
 pub(in crate::log::log) const COMMIT: TransactionOutcome = TransactionOutcome::Commit;
 pub(in crate::log::log) const ABORT: TransactionOutcome = TransactionOutcome::Abort;

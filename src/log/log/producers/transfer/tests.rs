@@ -3,9 +3,9 @@
 use tempfile::TempDir;
 
 use super::*;
-use crate::log::base::format::producer::ProducerStamp;
-use crate::log::base::types::Offset;
+use crate::log::format::producer::ProducerStamp;
 use crate::log::log::producers::batch::{Content, ProducerBatch};
+use crate::log::types::Offset;
 use crate::log::{Append, LogConfig, NewRecord};
 
 fn log_of(n_records: usize, dir: &TempDir) -> Log {

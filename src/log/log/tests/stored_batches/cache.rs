@@ -2,16 +2,17 @@
 
 use super::*;
 use crate::log::PackOptions;
-use crate::log::base::format::compression;
-use crate::log::base::format::frame::{self, Stamp};
-use crate::log::base::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, PackHead};
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::{OsFileSystem, testing::file_of};
 use crate::log::for_tests::with_small_blocks;
+use crate::log::format::compression;
+use crate::log::format::frame::{self, Stamp};
+use crate::log::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, PackHead};
 use crate::log::frames::expansion_cache::with_table;
+use crate::log::reading::view::View;
 use crate::log::segment::Segment;
 use crate::log::segment::pack::Pack;
-use crate::log::single::reading::view::View;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::OsFileSystem;
+use crate::log::system::fs::testing::file_of;
 
 /// The offsets of a batch or block, which takes about `UNIT_BYTES` if all have a record.
 const N_OFFSETS: u64 = 125;

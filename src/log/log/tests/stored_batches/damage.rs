@@ -2,11 +2,11 @@
 
 use super::memory_disk::End;
 use super::*;
-use crate::log::base::system::dir::LogDir;
 use crate::log::for_tests::repair_on;
 use crate::log::fs::{Access, FileSystem, StorageFile};
+use crate::log::opening::examine::{CheckDepth, examine_known, live_extent};
 use crate::log::segment::SegmentExtent;
-use crate::log::single::opening::examine::{CheckDepth, examine_known, live_extent};
+use crate::log::system::dir::LogDir;
 use crate::log::{Consent, FindingKind, PackOptions, StoredBatch};
 
 /// A log whose stored batches are first, adjacent, after a single record, and last.

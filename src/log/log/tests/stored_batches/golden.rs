@@ -7,12 +7,12 @@ use std::fs;
 use std::path::PathBuf;
 
 use super::*;
-use crate::log::base::format::pack::{HEAD_BYTES, PackHead, split_frame};
 use crate::log::catalog::access::tests::rule;
 use crate::log::catalog::access::{
     AccessEdit, AclRule, Permission, StoredCredential, StoredUser, UserId,
 };
 use crate::log::catalog::{Baseline, Baselines, Catalog, Checkpoint, Edit, codec, tail};
+use crate::log::format::pack::{HEAD_BYTES, PackHead, split_frame};
 use crate::log::node::replica::Round;
 use crate::log::node::wal::Boundary;
 use crate::log::{LogId, PackOptions, StoredFeature, StoredFrame};

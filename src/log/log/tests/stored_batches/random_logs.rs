@@ -6,7 +6,7 @@ use super::*;
 use crate::log::copies::receiver::Receiver;
 use crate::log::for_tests::with_small_blocks;
 use crate::log::fs::{Access, FileSystem, OsFileSystem};
-use crate::log::single::packing::merge::GapPolicy;
+use crate::log::packing::merge::GapPolicy;
 use crate::log::{Append, Consent, FrameForm, PackOptions, SyncPolicy, repair, verify};
 
 /// These logs are in real directories, since their indexes are too large for the simulated disk.

@@ -2,10 +2,10 @@
 
 use super::damage::flip;
 use super::*;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::fs::{Access, FileSystem};
-use crate::log::single::writing::writer::Role;
+use crate::log::system::dir::LogDir;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::writing::writer::Role;
 use crate::log::{BatchRun, CommitPolicy, PackOptions, RunEnd, ScanItem, SyncPolicy};
 
 /// The first offset of a batch, and the producer's records.

@@ -1,9 +1,9 @@
 //! A log with stored batches beside one that has the same records one by one.
 
 use super::*;
-use crate::log::base::format::stored_batch::{BatchSummary, StoredFrame};
+use crate::log::format::stored_batch::{BatchSummary, StoredFrame};
 use crate::log::frames::selection::{Part, Selector};
-use crate::log::single::reading::own_times::derive_entry;
+use crate::log::reading::own_times::derive_entry;
 use crate::log::{CommitPolicy, PackOptions, RecordRef, SyncPolicy, VisitEnd};
 
 struct Twins {

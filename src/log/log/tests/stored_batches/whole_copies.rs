@@ -3,9 +3,9 @@
 use tempfile::TempDir;
 
 use super::*;
-use crate::log::base::format::pack::split_frame;
-use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::copies::receiver::Receiver;
+use crate::log::format::pack::split_frame;
+use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::{FrameForm, Frames, Numbers, PackOptions, verify};
 
 const ZSTD: Option<BatchCodec> = Some(BatchCodec::Zstd);

@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::random::Random;
-use crate::log::Edit;
-use crate::log::Origin;
-use crate::log::base::format::producer::ProducerStamp;
+use crate::log::format::producer::ProducerStamp;
 use crate::log::node::replica::{Command, Extent, Replica, Round};
-use crate::log::{Cursor, LogId, LogName, LogSettings, NewRecord, Offset};
+use crate::log::{Cursor, Edit, LogId, LogName, LogSettings, NewRecord, Offset, Origin};
 
 /// The state of a log as clients see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -35,4 +35,4 @@ mod staging;
 mod topics;
 mod transactions;
 
-use crate::log::base::simulated::{memory_disk, random};
+use crate::log::system::simulated::{memory_disk, random};

@@ -1,21 +1,20 @@
 //! New logs cost the applier no sync, and are there after any power cut that follows a checkpoint.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 use super::history::{self, History};
 use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, apply_all, follow, for_each_end, receive, restart};
 use super::random::Random;
 use super::snapshots::copy;
-use crate::log::base::simulated::disk_call::Call;
-use crate::log::base::system::fs::write_full;
 use crate::log::fs::{Access, FileSystem};
 use crate::log::node::replica::{Command, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
+use crate::log::system::fs::write_full;
+use crate::log::system::simulated::disk_call::Call;
 use crate::log::{LogId, Offset};
 
 /// Creates five logs. With two open at a time, one is then closed with records, two are open, and two have never been

@@ -9,13 +9,12 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, IDS, apply_all, follow, for_each_end, n_entries};
 use super::random::Random;
 use super::snapshots;
-use crate::log::Edit;
-use crate::log::base::format::producer::ProducerStamp;
-use crate::log::base::simulated::disk_call::Call;
+use crate::log::format::producer::ProducerStamp;
 use crate::log::log::producers::{Claim, Content, Decision, IDLE_TIME, KEY_EPOCH, ProducerTable};
 use crate::log::node::replica::{Command, LogCopy, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
-use crate::log::{LogId, NewRecord, Offset};
+use crate::log::system::simulated::disk_call::Call;
+use crate::log::{Edit, LogId, NewRecord, Offset};
 
 const LOG: LogId = LogId(1);
 

@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::base::types::{LogId, LogName, Offset};
 use crate::log::catalog::{
     Catalog, Checkpoint, Cursor, Edit, LogEntry, LogSettings, StoredFeature, StoredLog, codec, tail,
 };
 use crate::log::copies::restore::ChunkHead;
 use crate::log::node::replica::{Command, Round};
 use crate::log::node::wal::Boundary;
+use crate::log::types::{LogId, LogName, Offset};
 
 fn assert_golden(name: &str, bytes: &[u8]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name);

@@ -9,15 +9,13 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, apply_all, for_each_end, n_entries, receive};
 use super::random::Random;
 use super::snapshots::copy;
-use crate::log::Edit;
-use crate::log::Origin;
 use crate::log::for_tests::verify_on;
 use crate::log::fs::FileSystem;
 use crate::log::node::replica::{Checkpoint, Command, EntryKind, Extent, Replica, WalEntry};
 use crate::log::node::wal::EntryId;
-use crate::log::single::transactions::TransactionOutcome::{self, Abort, Commit};
-use crate::log::single::transactions::{NumberEdit, Outcomes};
-use crate::log::{LogError, LogId, LogName, NewRecord, Offset, PackOptions, Verdict};
+use crate::log::transactions::TransactionOutcome::{self, Abort, Commit};
+use crate::log::transactions::{NumberEdit, Outcomes};
+use crate::log::{Edit, LogError, LogId, LogName, NewRecord, Offset, Origin, PackOptions, Verdict};
 
 const LOG: LogId = LogId(7);
 

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::*;
-use crate::log::base::raft::ControlEntry;
-use crate::log::base::system::dir::LogDir;
-use crate::log::base::system::fs::OsFileSystem;
+use crate::log::raft::ControlEntry;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::OsFileSystem;
 
 /// The folder with the node's own files.
 fn raft_dir(log: &Path) -> RaftDir {

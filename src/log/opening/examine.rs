@@ -1,0 +1,372 @@
+//! Examines one segment and reports its state. Changes nothing.
+//!
+//! Invariant: a cleanly closed segment is checked by reading one frame, or two for the Go
+//! original's, whatever its size.
+
+use std::sync::Arc;
+
+use super::damage::{Damage, DamagedRange};
+use super::examine_pack::{examine_blocks, examine_checksums, examine_head};
+use super::recovery_scan::{IntactVisitor, RecoveryScan};
+use super::segment_state::{Files, LastRecord, SegmentReport, State};
+use crate::log::frames::frame_cursor::RecordPosition;
+use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_summary::FrameSummary;
+use crate::log::index::{self, ENTRY_BYTES, SparseIndex};
+use crate::log::segment::pack::Pack;
+use crate::log::segment::{SegmentExtent, corruption, read_frame_at};
+use crate::log::system::dir::{LogDir, SegmentFiles};
+use crate::log::system::fs::{Access, StorageFile};
+use crate::log::types::{CorruptReason, LogError, Offset, Position};
+
+/// Whether another process is writing the segment now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::log) enum OtherWriter {
+    /// No other process writes the segment: every intact record counts.
+    None,
+    /// Another process writes it: only records with an index entry are committed.
+    Live,
+}
+
+/// Examines one segment. If its frames have to be read, `on_progress` gets the position of each intact frame and the
+/// length of the store.
+pub(in crate::log) fn examine(
+    dir: &LogDir,
+    files: SegmentFiles,
+    other_writer: OtherWriter,
+    on_progress: &mut dyn FnMut(u64, u64),
+) -> Result<SegmentReport, LogError> {
+    let (mut report, files) = match open_segment(dir, files)? {
+        OpenSegment::Whole(report, files) => (report, files),
+        OpenSegment::Storeless(report) => return Ok(report),
+    };
+    let store_path = dir.store_path(report.base());
+    let failed = |error| LogError::io("read", &store_path, error);
+
+    if let Some(pack) = Pack::open(&files.store, report.base()).map_err(failed)? {
+        if !examine_head(&mut report, &pack) {
+            examine_blocks(&mut report, &pack, &store_path, &mut |_| {}).map_err(failed)?;
+        }
+        return Ok(report);
+    }
+
+    if examine_clean(&mut report, &files).map_err(failed)? {
+        return Ok(report);
+    }
+    if other_writer == OtherWriter::Live && examine_live(&mut report, &files).map_err(failed)? {
+        return Ok(report);
+    }
+
+    // The index can't vouch for the end of the segment, so its frames are read.
+    let start = walk_start(&report, &files).map_err(failed)?;
+    let walk = RecoveryScan::new(dir, &report, &files, start).map_err(failed)?;
+    let store_len = report.store_len;
+    walk.run(&mut report, &mut |at: Position| on_progress(at.0, store_len)).map_err(failed)?;
+    Ok(report)
+}
+
+/// Like [`examine`], but always reads every frame, and gives `visitor` the intact records.
+pub(in crate::log) fn examine_fully(
+    dir: &LogDir,
+    files: SegmentFiles,
+    other_writer: OtherWriter,
+    visitor: &mut impl IntactVisitor,
+) -> Result<SegmentReport, LogError> {
+    let (mut report, files) = match open_segment(dir, files)? {
+        OpenSegment::Whole(report, files) => (report, files),
+        OpenSegment::Storeless(report) => return Ok(report),
+    };
+    let store_path = dir.store_path(report.base());
+    let failed = |error| LogError::io("read", &store_path, error);
+
+    if let Some(pack) = Pack::open(&files.store, report.base()).map_err(failed)? {
+        examine_head(&mut report, &pack);
+        examine_blocks(&mut report, &pack, &store_path, &mut |it| visitor.record(it))
+            .map_err(failed)?;
+        return Ok(report);
+    }
+
+    let is_clean = examine_clean(&mut report, &files).map_err(failed)?;
+    let is_live = !is_clean
+        && other_writer == OtherWriter::Live
+        && examine_live(&mut report, &files).map_err(failed)?;
+
+    let start = RecordPosition { offset: report.base(), position: Position(0) };
+    let mut walk = RecoveryScan::new(dir, &report, &files, start).map_err(failed)?;
+    if is_live || is_clean {
+        walk.expect(report.extent);
+    }
+    walk.run(&mut report, visitor).map_err(failed)?;
+
+    if let State::Unclean { .. } = report.state {
+        match (is_clean, is_live) {
+            (true, _) => report.state = State::Clean,
+            (_, true) => report.state = State::Live,
+            _ => {}
+        }
+    }
+    Ok(report)
+}
+
+/// How compressed records are checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CheckDepth {
+    /// By the checksums of their stored bytes. That finds all damage of the disk, and takes far less CPU time.
+    Checksums,
+    /// By decompressing them, too. That also finds bytes that were wrong before their checksum was computed.
+    Records,
+}
+
+/// Like [`examine_fully`], for the process that writes the log. It knows the segment's `extent`, so it needs no index,
+/// and nothing within the extent can pass for a torn tail.
+pub(in crate::log) fn examine_known(
+    dir: &LogDir,
+    base: Offset,
+    extent: SegmentExtent,
+    store: Arc<dyn StorageFile>,
+    depth: CheckDepth,
+    on_progress: &mut dyn FnMut(),
+) -> std::io::Result<SegmentReport> {
+    let next_base = Some(base.plus(extent.n_records));
+    let mut report = blank_report(SegmentFiles { next_base, ..SegmentFiles::whole(base) });
+
+    if let Some(pack) = Pack::open(&store, base)? {
+        examine_head(&mut report, &pack);
+        let path = &dir.store_path(base);
+        match depth {
+            CheckDepth::Checksums => examine_checksums(&mut report, &pack, path, &mut |_| {
+                on_progress();
+                Ok(None)
+            })?,
+            CheckDepth::Records => {
+                examine_blocks(&mut report, &pack, path, &mut |_| on_progress())?
+            }
+        }
+        return Ok(report);
+    }
+
+    let end = extent.end.min(store.len()?);
+    let start = RecordPosition { offset: base, position: Position(0) };
+    let mut walk = RecoveryScan::new(dir, &report, &Files { store, index: None }, start)?;
+    walk.expect(SegmentExtent { end, ..extent });
+    if depth == CheckDepth::Checksums {
+        walk.skip_intact_frames(on_progress);
+    }
+    walk.run(&mut report, &mut |_: Position| on_progress())?;
+    Ok(report)
+}
+
+/// Calls `examine` for a segment. If a writer has merged it into a pack since it was listed, calls it for that pack.
+pub(in crate::log) fn or_its_pack<T>(
+    dir: &LogDir,
+    mut files: SegmentFiles,
+    examine: impl Fn(SegmentFiles) -> Result<T, LogError>,
+) -> Result<T, LogError> {
+    loop {
+        match examine(files) {
+            Err(error) if error.is_not_found() => {
+                files =
+                    SegmentFiles::whole(Pack::covering(dir, files.base)?.ok_or(error)?.head.base);
+            }
+            examined => return examined,
+        }
+    }
+}
+
+/// The files of a segment that is about to be examined.
+enum OpenSegment {
+    Whole(SegmentReport, Files),
+    /// The store is missing, so there is an index at most. That has been examined already.
+    Storeless(SegmentReport),
+}
+
+pub(super) fn blank_report(files: SegmentFiles) -> SegmentReport {
+    SegmentReport {
+        files,
+        store_id: None,
+        store_len: 0,
+        index_len: 0,
+        extent: SegmentExtent::default(),
+        last: LastRecord::default(),
+        state: State::Clean,
+        pack: None,
+        n_in_lost_blocks: 0,
+    }
+}
+
+fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogError> {
+    let store_path = dir.store_path(files.base);
+    let index_path = dir.index_path(files.base);
+    let mut report = blank_report(files);
+    if !files.has_store {
+        return examine_storeless(dir, report).map(OpenSegment::Storeless);
+    }
+    let len = |file: &Arc<dyn StorageFile>, path| {
+        file.len().map_err(|error| LogError::io("stat", path, error))
+    };
+    let files = Files::open(dir, files, Access::Read)?;
+    report.store_len = len(&files.store, &store_path)?;
+    // If the call fails, a reader only examines the segment again at its next refresh.
+    report.store_id = files.store.id().ok().flatten();
+    if let Some(index) = &files.index {
+        report.index_len = len(index, &index_path)?;
+    }
+    Ok(OpenSegment::Whole(report, files))
+}
+
+/// Checks in constant time whether the segment was closed cleanly: its index is a whole number of
+/// entries, and the last entry's frame is valid and ends where the store ends.
+fn examine_clean(report: &mut SegmentReport, files: &Files) -> std::io::Result<bool> {
+    let Some(index) = &files.index else { return Ok(false) };
+    if !report.was_closed() {
+        return Ok(false);
+    }
+    let n_records = report.index_len / ENTRY_BYTES;
+    let Some(last) = n_records.checked_sub(1) else { return Ok(report.store_len == 0) };
+    let Some(entry) = index::read_entry(&**index, last)? else { return Ok(false) };
+    if u64::from(entry.relative.0) != last {
+        return Ok(false);
+    }
+    let at = RecordPosition { offset: report.base().plus(last), position: entry.position };
+    let starts_elsewhere = last == 0 && entry.position.0 != 0;
+    let Some(frame) = credible_frame(report, &files.store, at)? else { return Ok(false) };
+    // An index that was cut inside a stored batch must not pass, or acknowledged offsets would be used again.
+    let is_last_record = frame.offsets.end == at.offset.next();
+    if starts_elsewhere || !is_last_record || at.position.0 + frame.n_bytes != report.store_len {
+        return Ok(false);
+    }
+    report.extent = SegmentExtent { n_records, end: report.store_len };
+    report.last = LastRecord::of_frame(&frame);
+    Ok(true)
+}
+
+/// Counts the records that the index calls committed, while another process writes the segment.
+fn examine_live(report: &mut SegmentReport, files: &Files) -> std::io::Result<bool> {
+    let index = files.index.as_ref();
+    let nothing = SegmentExtent::default();
+    let extent = live_extent(&files.store, index, report.base(), nothing)?;
+    let Some(extent) = extent else { return Ok(false) };
+    report.extent = extent;
+    report.state = State::Live;
+    Ok(true)
+}
+
+/// How much of a segment is committed while another process writes it. `known` is what was
+/// committed before. `None` if the index is wrong.
+pub(in crate::log) fn live_extent(
+    store: &Arc<dyn StorageFile>,
+    index: Option<&Arc<dyn StorageFile>>,
+    base: Offset,
+    known: SegmentExtent,
+) -> std::io::Result<Option<SegmentExtent>> {
+    let Some(index) = index else { return Ok(Some(known)) };
+    let mut n_records = index::count_entries(&**index, known.n_records)?;
+    let store_len = store.len()?;
+    if n_records == 0 {
+        // The first entry is all zeros, as is unused space, so the frame decides. If its batch continues, the second
+        // entry is missing, so the batch isn't committed.
+        let first = RecordPosition { offset: base, position: Position(0) };
+        let frame = intact_frame(store, first, store_len)?;
+        let is_alone =
+            |frame: FrameSummary| !frame.batch.has_more && frame.offsets.end == base.next();
+        n_records = u64::from(frame.is_some_and(is_alone));
+    }
+    if n_records == known.n_records {
+        return Ok(Some(known));
+    }
+    let last = n_records - 1;
+    let Some(entry) = index::read_entry(&**index, last)? else { return Ok(None) };
+    let at = RecordPosition { offset: base.plus(last), position: entry.position };
+    let frame = intact_frame(store, at, store_len)?;
+    let frame = frame.filter(|frame| frame.offsets.end == at.offset.next());
+    Ok(frame.map(|frame| SegmentExtent { n_records, end: at.position.0 + frame.n_bytes }))
+}
+
+fn intact_frame(
+    store: &Arc<dyn StorageFile>,
+    at: RecordPosition,
+    end: u64,
+) -> std::io::Result<Option<FrameSummary>> {
+    match read_frame_at(store, at, end) {
+        Ok(frame) => Ok(Some(frame)),
+        Err(FrameError::Corrupt(_)) => Ok(None),
+        Err(FrameError::Io(error)) => Err(error),
+    }
+}
+
+/// The intact frame at this position, if it is plausible. A frame without a checksum isn't, if the segment's first
+/// frame has one.
+fn credible_frame(
+    report: &SegmentReport,
+    store: &Arc<dyn StorageFile>,
+    at: RecordPosition,
+) -> std::io::Result<Option<FrameSummary>> {
+    let frame = intact_frame(store, at, report.store_len)?;
+    if frame.as_ref().is_none_or(|frame| frame.checksum.is_some()) {
+        return Ok(frame);
+    }
+    let start = RecordPosition { offset: report.base(), position: Position(0) };
+    let first = intact_frame(store, start, report.store_len)?;
+    Ok(if first.is_some_and(|first| first.checksum.is_some()) { None } else { frame })
+}
+
+/// Examines an index without a store. If it's empty, a crash left it there; otherwise the store is
+/// lost.
+fn examine_storeless(dir: &LogDir, mut report: SegmentReport) -> Result<SegmentReport, LogError> {
+    let path = dir.index_path(report.base());
+    let index = dir.open_file(&path, Access::Read)?;
+    report.index_len = index.len().map_err(|error| LogError::io("stat", &path, error))?;
+    if report.index_len > 0 {
+        // Entries are written only for existing records. The first entry looks like unused space,
+        // so there was at least one.
+        let n_entries = index::count_entries(&*index, 0);
+        let n_entries = n_entries.map_err(|error| LogError::io("read", &path, error))?;
+        let at = RecordPosition { offset: report.base(), position: Position(0) };
+        let store_path = dir.store_path(report.base());
+        let first = corruption(report.base(), at, CorruptReason::NoStore, &store_path);
+        report.extent.n_records = n_entries.max(1);
+        let mut damage = Damage::default();
+        damage.add(DamagedRange { first, offsets: at.offset..report.next(), n_bytes: 0 });
+        report.state = State::Damaged { sparse: SparseIndex::default(), damage };
+    }
+    Ok(report)
+}
+
+/// Where recovery starts to read: at the last entry with an intact frame, or earlier. Frames written together with that
+/// one may not have reached the disk, so it starts before all that the frame calls unsynced. The record before those is
+/// read as well: if their batch has no end, the segment is truncated after it.
+fn walk_start(report: &SegmentReport, files: &Files) -> std::io::Result<RecordPosition> {
+    let start = RecordPosition { offset: report.base(), position: Position(0) };
+    let Files { store, index: Some(index) } = files else { return Ok(start) };
+    let n_entries = index::count_entries(&**index, 0)?;
+    let Some((last, frame)) = last_intact_entry(report, store, index, n_entries)? else {
+        return Ok(start);
+    };
+    let n_synced = last.offset.since(report.base()).saturating_sub(u64::from(frame.unsynced));
+    let synced = last_intact_entry(report, store, index, n_synced)?;
+    Ok(synced.map_or(start, |(found, _)| found))
+}
+
+/// The start of the last intact frame that one of the first `n_entries` index entries leads to. The search goes back in
+/// exponential steps.
+fn last_intact_entry(
+    report: &SegmentReport,
+    store: &Arc<dyn StorageFile>,
+    index: &Arc<dyn StorageFile>,
+    n_entries: u64,
+) -> std::io::Result<Option<(RecordPosition, FrameSummary)>> {
+    let mut n_entries = n_entries;
+    let mut step = 1;
+    while n_entries > 1 {
+        if let Some(entry) = index::read_entry(&**index, n_entries - 1)? {
+            let offset = report.base().plus(n_entries - 1);
+            let at = RecordPosition { offset, position: entry.position };
+            if let Some(frame) = credible_frame(report, store, at)? {
+                return Ok(Some((RecordPosition { offset: frame.offsets.start, ..at }, frame)));
+            }
+        }
+        n_entries = n_entries.saturating_sub(step);
+        step *= 2;
+    }
+    Ok(None)
+}

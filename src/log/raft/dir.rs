@@ -1,0 +1,199 @@
+//! The folder itself: finding, reading and replacing its files.
+
+use std::io::{self, ErrorKind};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MessageReader};
+use crate::log::system::dir::{LogDir, RAFT_DIR};
+use crate::log::system::fs::{self, Access, StorageFile};
+use crate::log::types::LogError;
+
+/// The folder `raft/` in a log's directory.
+#[derive(Clone, Debug)]
+pub(in crate::log) struct RaftDir {
+    log: LogDir,
+    /// The folder as a directory of its own.
+    dir: LogDir,
+}
+
+impl RaftDir {
+    pub(in crate::log) fn of(log: &LogDir) -> RaftDir {
+        let dir = LogDir { path: log.path.join(RAFT_DIR), ..log.clone() };
+        RaftDir { log: log.clone(), dir }
+    }
+
+    /// Whether the log belongs to a node of a cluster. `durable` exists only while `id` does, so it shows a node that
+    /// has lost its `id`. A folder with neither isn't proglog's.
+    pub(in crate::log) fn is_member(&self) -> Result<bool, LogError> {
+        Ok(self.has(FileKind::Id)? || self.has(FileKind::Durable)?)
+    }
+
+    /// Whether the log belongs to a node that has a checkpoint. Unlike `has_wal` this reads no file.
+    pub(in crate::log) fn has_checkpoint(&self) -> Result<bool, LogError> {
+        Ok(self.has(FileKind::Id)? && self.has(FileKind::Checkpoint)?)
+    }
+
+    pub(in crate::log) fn has(&self, kind: FileKind) -> Result<bool, LogError> {
+        let path = self.path(kind);
+        match self.dir.fs.is_dir(&path) {
+            Ok(is_dir) => Ok(!is_dir),
+            Err(error) if is_absent(&error) => Ok(false),
+            Err(error) => Err(LogError::io("stat", &path, error)),
+        }
+    }
+
+    /// Rejects a log that only a cluster node may write to.
+    pub(in crate::log) fn reject_member(log: &LogDir) -> Result<(), LogError> {
+        let root = log.as_named().map(|(root, _)| RaftDir::of(&root).is_member()).transpose()?;
+        match root == Some(true) || RaftDir::of(log).is_member()? {
+            true => Err(LogError::ClusterMember { dir: log.path.clone() }),
+            false => Ok(()),
+        }
+    }
+
+    /// Creates the folder, unless it exists.
+    pub(in crate::log) fn create(&self) -> Result<(), LogError> {
+        let path = &self.dir.path;
+        match self.dir.fs.create_dir_for(&self.log.path, path, false) {
+            Err(_) if matches!(self.dir.fs.is_dir(path), Ok(true)) => {}
+            created => {
+                created.map_err(|error| LogError::io("create the directory", path, error))?;
+            }
+        }
+        self.log.sync()
+    }
+
+    pub(in crate::log) fn path(&self, kind: FileKind) -> PathBuf {
+        self.dir.path.join(kind.name())
+    }
+
+    /// Opens a file, if it exists. One that is opened for writing has no hard link.
+    pub(super) fn open(
+        &self,
+        kind: FileKind,
+        access: Access,
+    ) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
+        let path = self.path(kind);
+        match self.dir.fs.open(&path, access) {
+            Ok(file) if access == Access::ReadWrite => {
+                self.dir.unshare(&path, file, u64::MAX).map(Some)
+            }
+            Ok(file) => Ok(Some(file)),
+            Err(error) if is_absent(&error) => Ok(None),
+            Err(error) => Err(LogError::io("open", &path, error)),
+        }
+    }
+
+    /// Opens a file that every node has.
+    pub(super) fn open_required(
+        &self,
+        kind: FileKind,
+        access: Access,
+    ) -> Result<Arc<dyn StorageFile>, LogError> {
+        self.open(kind, access)?
+            .ok_or_else(|| self.error(kind, DecodeError::Damage("it is missing")))
+    }
+
+    pub(super) fn create_file(&self, kind: FileKind) -> Result<Arc<dyn StorageFile>, LogError> {
+        self.dir.open_file(&self.path(kind), Access::CreateNew)
+    }
+
+    /// Removes a file, if it exists. The removal is durable after the next sync of the folder.
+    pub(in crate::log) fn remove(&self, kind: FileKind) -> Result<(), LogError> {
+        self.dir.remove_if_there(&self.path(kind))
+    }
+
+    /// Removes all files. `durable` and `id` go first: without them the others mean nothing.
+    pub(in crate::log) fn clear(&self) -> Result<(), LogError> {
+        for kind in [FileKind::Durable, FileKind::Id] {
+            self.remove(kind)?;
+            self.sync()?;
+        }
+        for kind in [
+            FileKind::Vote,
+            FileKind::Control,
+            FileKind::Committed,
+            FileKind::FreshStart,
+            FileKind::Checkpoint,
+        ] {
+            self.remove(kind)?;
+        }
+        self.sync()
+    }
+
+    /// Reads all of a file.
+    pub(super) fn read(&self, kind: FileKind, file: &dyn StorageFile) -> Result<Vec<u8>, LogError> {
+        self.read_up_to(usize::MAX, kind, file)
+    }
+
+    /// Reads a file that holds a single item. If it is longer, not all of it is read: its length may be damaged.
+    pub(super) fn read_item(
+        &self,
+        kind: FileKind,
+        file: &dyn StorageFile,
+    ) -> Result<Vec<u8>, LogError> {
+        self.read_up_to(item::MAX_BYTES + 1, kind, file)
+    }
+
+    fn read_up_to(
+        &self,
+        max_bytes: usize,
+        kind: FileKind,
+        file: &dyn StorageFile,
+    ) -> Result<Vec<u8>, LogError> {
+        let read = || {
+            let mut bytes = Vec::new();
+            let n_bytes = usize::try_from(file.len()?).unwrap_or(usize::MAX).min(max_bytes);
+            bytes.try_reserve_exact(n_bytes).map_err(|_| ErrorKind::OutOfMemory)?;
+            bytes.resize(n_bytes, 0);
+            let n_read = fs::read_full(file, &mut bytes, 0)?;
+            bytes.truncate(n_read);
+            Ok(bytes)
+        };
+        read().map_err(|error| LogError::io("read", &self.path(kind), error))
+    }
+
+    /// Reads the value of a file that every node has, and that holds a single item.
+    pub(in crate::log) fn load<T>(
+        &self,
+        kind: FileKind,
+        read: impl FnOnce(&mut MessageReader<'_>) -> Result<T, DecodeError>,
+    ) -> Result<T, LogError> {
+        let file = self.open_required(kind, Access::Read)?;
+        let bytes = self.read_item(kind, &*file)?;
+        let value = match item::split(&bytes) {
+            Some((message, [])) => item::decode(kind, message, read),
+            _ => Err(DecodeError::Damage("its checksum is wrong")),
+        };
+        value.map_err(|flaw| self.error(kind, flaw))
+    }
+
+    /// Replaces a file atomically: after a crash, it's the old one or the new one. Returns the new one.
+    pub(in crate::log) fn replace(
+        &self,
+        kind: FileKind,
+        bytes: &[u8],
+    ) -> Result<Arc<dyn StorageFile>, LogError> {
+        self.dir.replace_file(&self.path(kind), |file| fs::write_full(&**file, bytes, 0))
+    }
+
+    /// Syncs the folder, which makes its file names durable.
+    pub(in crate::log) fn sync(&self) -> Result<(), LogError> {
+        self.dir.sync()
+    }
+
+    pub(super) fn error(&self, kind: FileKind, flaw: DecodeError) -> LogError {
+        let path = self.path(kind);
+        match flaw {
+            DecodeError::Newer => LogError::NewerFormat { path },
+            DecodeError::Damage(reason) => LogError::MemberDamaged { path, reason },
+        }
+    }
+}
+
+/// Whether there is no such file, maybe because `raft` is a file itself.
+fn is_absent(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+}

@@ -1,0 +1,38 @@
+//! The folder `raft/`: a cluster node's persistent Raft state, apart from records. `docs/internals/format-cluster.md`,
+//! "The folder `raft/`", specifies the bytes.
+//!
+//! ```text
+//! id          which node this is; a log with this file belongs to a cluster
+//! vote        whom it has voted for
+//! control     a journal: the snapshot, and entries that hold no records
+//! committed   up to where records are committed, for readers in other processes
+//! durable     a watermark of what was acknowledged, so that a loss is detected
+//! fresh-start the intent to force a new cluster, until that is done
+//! ```
+//!
+//! Invariants
+//! - Whatever a function returns or accepts is durable, except in `committed` and `durable`.
+//! - Damage is an error that says so. The one thing that opening removes is a write to the journal that a crash cut
+//!   short, which was never acknowledged.
+//! - Only the node itself writes here: it holds the lock of the log's directory.
+
+mod committed;
+mod dir;
+mod durable;
+mod force_new_cluster;
+mod identity;
+mod journal;
+mod types;
+mod vote;
+
+#[cfg(test)]
+mod tests;
+
+pub(super) use self::force_new_cluster::FreshStart;
+pub(super) use committed::{CommittedEnd, CommittedFile};
+pub(super) use dir::RaftDir;
+pub(super) use durable::{DurableFile, Watermark};
+pub(super) use journal::control_log::{ControlLog, Pending};
+pub(super) use journal::{Journal, Keep};
+pub(super) use types::ControlEntry;
+pub use types::{Boundary, Control, Identity, Vote};

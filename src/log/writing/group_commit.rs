@@ -1,0 +1,219 @@
+//! Group commit: appends of many threads share one write and one sync.
+//!
+//! No dedicated thread writes. Instead the callers take turns as the *combiner*, which is known as flat combining. A
+//! thread that finds no combiner becomes it, and writes its own batch straight from the caller's bytes. Threads that
+//! arrive meanwhile queue copies of their batches and become waiters. When the combiner is done, it makes one of them
+//! the next combiner, which writes the whole queue.
+//!
+//! [`GroupCommit::append`] is for programs whose threads append one batch each.
+//! [`GroupCommit::append_group`] is for a caller that has gathered batches itself: it writes them without the queue.
+//!
+//! Invariants
+//! - While there is no combiner, the queue is empty.
+//! - The queue is bounded in bytes, for backpressure. A thread whose batch doesn't fit blocks.
+//! - After a panic while writing, the log rejects appends: what the disk holds is unknown.
+
+use std::mem;
+use std::sync::Arc;
+
+use super::batch::{Append, Origin, WaitingBatch};
+use super::group::{self, WriteGroup};
+use super::waiters::{AppendResult, Waiters, Wakeup};
+use super::writer::Writer;
+use crate::log::system::threading::{Condvar, Mutex, MutexGuard};
+use crate::log::types::{LogError, ObserverHandle};
+
+/// The [`Writer`] of a log, and the queue of the threads that append with it.
+#[derive(Debug)]
+pub(in crate::log) struct GroupCommit {
+    writer: Mutex<Writer>,
+    queue: Mutex<Queue>,
+    /// Signalled when a combiner has drained the queue, for threads whose batch didn't fit into it.
+    has_capacity: Condvar,
+    max_waiting_bytes: u64,
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    has_combiner: bool,
+    batches: Vec<WaitingBatch>,
+    n_bytes: u64,
+    /// The threads that wait for `batches` to be written.
+    waiters: Arc<Waiters>,
+    /// Threads that are blocked because the queue is full.
+    n_blocked: usize,
+}
+
+impl GroupCommit {
+    pub(in crate::log) fn new(writer: Writer, max_waiting_bytes: u64) -> Self {
+        GroupCommit {
+            writer: Mutex::new(writer),
+            queue: Mutex::default(),
+            has_capacity: Condvar::default(),
+            max_waiting_bytes,
+        }
+    }
+
+    /// Locks the writer, once the group that is being written is done.
+    pub(in crate::log) fn writer(&self) -> MutexGuard<'_, Writer> {
+        self.writer.lock_or_recover(|writer| _ = writer.latch(LogError::Panicked))
+    }
+
+    /// Appends one batch, which may share its write and sync with batches of other threads. If there is no combiner,
+    /// the batch isn't copied.
+    pub(in crate::log) fn append(&self, batch: &Append<'_>) -> AppendResult {
+        if self.try_become_combiner() {
+            return self.write_own(batch);
+        }
+        // The batch is copied before the queue is locked. If the combiner is done by then, the copy isn't needed.
+        match self.join(batch.to_waiting()) {
+            Some(ticket) => self.wait_for_result(&ticket),
+            None => self.write_own(batch),
+        }
+    }
+
+    /// Appends batches that the caller has gathered, with one write and one sync. Returns the
+    /// result of each, in order. They don't enter the queue, so the bound on its bytes doesn't
+    /// apply to them.
+    pub(in crate::log) fn append_group(&self, batches: &[Append<'_>]) -> Vec<AppendResult> {
+        let mut writer = self.writer();
+        let mut group = WriteGroup::new(&mut writer);
+        for batch in batches {
+            group.add(batch.records.iter(), batch.expected_offset, batch.term, Origin::default());
+        }
+        group.finish()
+    }
+
+    /// Syncs all records that were written before the call, if there are any. Appends continue meanwhile. After a
+    /// failure the log rejects appends.
+    pub(in crate::log) fn sync(&self, observer: Option<&ObserverHandle>) -> Result<(), LogError> {
+        // The writer is locked only before the sync, and to note its result.
+        let Some(task) = self.writer().sync_task() else { return Ok(()) };
+        let synced = task.run(observer);
+        let mut writer = self.writer();
+        match synced {
+            Ok(()) => writer.note_synced(&task),
+            Err(failure) => Err(writer.latch(failure)),
+        }
+    }
+
+    /// Makes this thread the combiner unless there is one.
+    fn try_become_combiner(&self) -> bool {
+        !mem::replace(&mut self.queue.lock().has_combiner, true)
+    }
+
+    /// Writes the batch of a thread that has just become the combiner.
+    fn write_own(&self, batch: &Append<'_>) -> AppendResult {
+        let combiner = Combiner { of: self, waiters: None };
+        let result = group::append_alone(&mut self.writer(), batch);
+        combiner.pass_on();
+        result
+    }
+
+    /// Queues a batch, once it fits. `None` if the combiner is done by then: this thread is the combiner now, and
+    /// writes the batch itself.
+    fn join(&self, batch: WaitingBatch) -> Option<Ticket> {
+        let n_bytes = batch.memory_bytes();
+        let mut queue = self.queue.lock();
+        while queue.has_combiner
+            && queue.n_bytes > 0
+            && queue.n_bytes + n_bytes > self.max_waiting_bytes
+        {
+            queue.n_blocked += 1;
+            queue = self.has_capacity.wait(queue);
+            queue.n_blocked -= 1;
+        }
+        if !mem::replace(&mut queue.has_combiner, true) {
+            return None;
+        }
+        let ticket = Ticket { waiters: Arc::clone(&queue.waiters), number: queue.batches.len() };
+        queue.n_bytes += n_bytes;
+        queue.batches.push(batch);
+        Some(ticket)
+    }
+
+    /// Waits until a combiner, which may be this thread, has written this thread's batch.
+    fn wait_for_result(&self, ticket: &Ticket) -> AppendResult {
+        while ticket.waiters.wait() == Wakeup::Combine {
+            let mut combiner = Combiner { of: self, waiters: None };
+            combiner.write_queue();
+            combiner.pass_on();
+        }
+        ticket.waiters.result_of(ticket.number)
+    }
+
+    /// Takes all batches out of the queue, and the threads that wait for them.
+    fn take_all(&self, queue: &mut Queue) -> (Vec<WaitingBatch>, Arc<Waiters>) {
+        queue.n_bytes = 0;
+        if queue.n_blocked > 0 {
+            self.has_capacity.notify_all();
+        }
+        let next_batches = Vec::with_capacity(queue.batches.len());
+        (mem::replace(&mut queue.batches, next_batches), mem::take(&mut queue.waiters))
+    }
+}
+
+/// A waiter's claim to the result of batch `number` in the group of `waiters`.
+#[derive(Debug)]
+struct Ticket {
+    waiters: Arc<Waiters>,
+    number: usize,
+}
+
+/// The role of the combiner, until it is passed on. Only a panic drops it. Then all waiters get an error, since they
+/// would otherwise wait forever.
+struct Combiner<'a> {
+    of: &'a GroupCommit,
+    /// The threads whose batches are being written.
+    waiters: Option<Arc<Waiters>>,
+}
+
+impl Combiner<'_> {
+    /// Writes all batches in the queue as one group.
+    fn write_queue(&mut self) {
+        let (batches, waiters) = self.of.take_all(&mut self.of.queue.lock());
+        self.waiters = Some(Arc::clone(&waiters));
+        let results = {
+            let mut writer = self.of.writer();
+            let mut group = WriteGroup::new(&mut writer);
+            for batch in &batches {
+                group.add(batch.records(), batch.expected_offset, batch.term, Origin::default());
+            }
+            group.finish()
+        };
+        self.waiters = None;
+        waiters.finish(Ok(results));
+    }
+
+    /// Makes a waiter the combiner. If there is none, the next thread that appends becomes it.
+    fn pass_on(self) {
+        let mut queue = self.of.queue.lock();
+        if queue.batches.is_empty() {
+            queue.has_combiner = false;
+            if queue.n_blocked > 0 {
+                self.of.has_capacity.notify_all();
+            }
+        } else {
+            let waiters = Arc::clone(&queue.waiters);
+            drop(queue);
+            waiters.choose_combiner();
+        }
+        mem::forget(self);
+    }
+}
+
+impl Drop for Combiner<'_> {
+    fn drop(&mut self) {
+        let (_, waiting) = {
+            let mut queue = self.of.queue.lock();
+            queue.has_combiner = false;
+            self.of.take_all(&mut queue)
+        };
+        for waiters in self.waiters.take().into_iter().chain([waiting]) {
+            waiters.finish(Err(LogError::Panicked));
+        }
+    }
+}
+
+#[cfg(all(test, not(feature = "shuttle")))]
+mod tests;

@@ -1,0 +1,434 @@
+//! The writer of a log: encodes batches, writes and syncs them, and makes them visible.
+//!
+//! Invariants
+//! - Batches are staged in one buffer and written with one call. If the policy asks for a sync, the
+//!   next write begins only after the sync of this one has returned.
+//! - In a standalone log, the order is: frames, sync, index entries, publication. So an index entry tells readers in
+//!   other processes that its record is committed, and nobody sees a record before it has the durability of the log's
+//!   policy. [`Role`] says what differs on a cluster node.
+//! - After a failed write or sync nothing more is written, since it is unknown what the disk holds. Only after a full
+//!   disk can appends be resumed ([`Writer::resume`]).
+
+mod active_segment;
+mod batch_check;
+mod early_sync;
+mod full_disk;
+mod open_bounds;
+mod reset;
+mod seal;
+mod space_needed;
+mod sync_progress;
+mod sync_task;
+mod time_index;
+mod truncation;
+mod write_buffer;
+mod write_path;
+
+use std::borrow::Borrow;
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+use std::{io, mem};
+
+use super::batch::{BatchSize, Origin, is_displaced};
+use super::received::{Received, ReceivedBatch};
+use crate::log::format::frame::{self, BatchFields, Stamp};
+use crate::log::format::record::NewRecord;
+use crate::log::format::stored_batch::batch_times::BatchTimes;
+use crate::log::format::stored_batch::sections::Sections;
+use crate::log::format::stored_batch::{StorableRecords, StoredBatch};
+use crate::log::index::{ENTRY_BYTES, Index, MappedIndex};
+use crate::log::reading::time_index::TimeEntry;
+use crate::log::reading::view::View;
+use crate::log::segment::bounds::OpenBounds;
+use crate::log::segment::open_files::OpenFiles;
+use crate::log::segment::{Segment, SegmentExtent};
+use crate::log::store::{Store, StoreFile};
+use crate::log::system::dir::LogDir;
+use crate::log::types::{
+    CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
+};
+use early_sync::EarlySync;
+use space_needed::SpaceNeeded;
+
+pub(in crate::log) use active_segment::{reopen_active, start_segment};
+pub(crate) use write_buffer::WriteBuffer;
+
+/// The result of a successful append.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Appended {
+    /// Offset of the first record of the batch.
+    pub first_offset: Offset,
+    /// Offset of its last record.
+    pub last_offset: Offset,
+    /// The batch's durability.
+    pub durability: Durability,
+}
+
+/// The state of the active segment, and the batches that are staged for it.
+#[derive(Debug)]
+pub(in crate::log) struct Writer {
+    dir: LogDir,
+    config: LogConfig,
+    view: Arc<View>,
+    active: Arc<Segment>,
+    /// The files of the active segment, as readers have them. The writer uses their index.
+    files: Arc<OpenFiles>,
+    store: Store,
+    /// The length of the index file, with the space that `MappedIndex::reserve` has added.
+    index_len: u64,
+    /// The offset that the next staged record gets.
+    next: Offset,
+    /// All records below this offset are durable.
+    synced: Offset,
+    early_sync: EarlySync,
+    /// Timestamp of the newest record, staged ones included.
+    last_timestamp_us: u64,
+    /// Timestamp of the newest visible record. `last_timestamp_us` goes back to it when staged batches are rejected.
+    published_timestamp_us: u64,
+    /// An upper bound on the timestamp of a damaged record that a tail truncation left as the last one. Other nodes may
+    /// have that record intact, and would reject an older one after it.
+    damaged_timestamp_us: u64,
+    /// The times of the newest records, which the time index lacks so far.
+    new_times: TimeEntry,
+    /// The staged batches.
+    buffer: WriteBuffer,
+    /// Counts tail truncations of this log.
+    n_truncations: u64,
+    /// Whether the tail of the active segment has been truncated. Its index is then replaced when it is sealed, not
+    /// shortened, since readers may have the old length mapped.
+    was_truncated: bool,
+    failure: Option<LogError>,
+    /// The operation that needs free space, if a full disk is the only cause of `failure`.
+    space_needed: Option<SpaceNeeded>,
+    /// `None` for a damaged log, for a node's, and for a backup's, which keeps its bounds itself.
+    bounds: Option<OpenBounds>,
+    closed: bool,
+    role: Role,
+}
+
+/// Whether a log is written standalone or by a cluster node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::log) enum Role {
+    /// A standalone log, as its configuration says.
+    Standalone,
+    /// The log of a cluster node: appends are visible to consensus when they are written, and synced later. Only then
+    /// do they get index entries, so that an index entry always implies a durable record.
+    Member,
+}
+
+impl Role {
+    /// Whether records say that others of their batch follow, so that a crash leaves all of them or none. Not in a log
+    /// of which the first records of a batch may be kept and the others truncated.
+    pub(in crate::log) fn keeps_batches_whole(self, config: &LogConfig) -> bool {
+        self == Role::Member || config.commit == CommitPolicy::OnAppend
+    }
+}
+
+/// Where the writer of a log that is opened continues.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::log) struct ResumePoint {
+    /// The records of the active segment.
+    pub(in crate::log) extent: SegmentExtent,
+    pub(in crate::log) index_len: u64,
+    pub(in crate::log) last_timestamp_us: u64,
+}
+
+impl Writer {
+    pub(in crate::log) fn new(
+        dir: LogDir,
+        config: LogConfig,
+        view: Arc<View>,
+        active: Arc<Segment>,
+        resume: ResumePoint,
+        role: Role,
+    ) -> Result<Self, LogError> {
+        let next = active.base.plus(resume.extent.n_records);
+        let early_sync = EarlySync::after(resume.extent.end, config.segment_bytes);
+        view.set_last_timestamp_us(resume.last_timestamp_us);
+        let files = active.files()?;
+        let file = StoreFile::new(Arc::clone(&files.store), active.store_path());
+
+        Ok(Writer {
+            dir,
+            config,
+            view,
+            active,
+            files,
+            store: Store::new(file, resume.extent.end, role == Role::Member),
+            index_len: resume.index_len,
+            next,
+            synced: next,
+            early_sync,
+            last_timestamp_us: resume.last_timestamp_us,
+            published_timestamp_us: resume.last_timestamp_us,
+            damaged_timestamp_us: 0,
+            new_times: TimeEntry::at(next),
+            buffer: WriteBuffer::default(),
+            n_truncations: 0,
+            was_truncated: false,
+            failure: None,
+            space_needed: None,
+            bounds: None,
+            closed: false,
+            role,
+        })
+    }
+
+    /// Whether an append is synced before it is visible.
+    fn syncs_appends(&self) -> bool {
+        self.config.sync == SyncPolicy::Always && self.role == Role::Standalone
+    }
+
+    /// Why appends are rejected, if they are.
+    pub(in crate::log) fn rejection(&self) -> Option<LogError> {
+        match &self.failure {
+            Some(LogError::Damaged { .. } | LogError::StoreLost { .. }) => self.failure.clone(),
+            Some(cause) => Some(LogError::Failed { cause: Box::new(cause.clone()) }),
+            None if self.closed => Some(LogError::Closed),
+            None => self.view.outcomes_damage(),
+        }
+    }
+
+    /// The end that the log may have when it is opened again. After a failed write, that is beyond the visible one.
+    pub(in crate::log) fn highest_end(&self) -> Offset {
+        self.next.max(self.view.append_offset())
+    }
+
+    /// Rejects all further appends because of `failure`. Returns the failure that counts: the first one, unless that
+    /// was only a full disk.
+    pub(in crate::log) fn latch(&mut self, failure: LogError) -> LogError {
+        self.buffer = WriteBuffer::default();
+        if self.space_needed.take().is_some() {
+            // Free space isn't enough after the new failure.
+            self.failure = None;
+        }
+        self.failure.get_or_insert(failure).clone()
+    }
+
+    /// Like [`Writer::latch`], unless the failure was noted where it happened: it may be resumable.
+    fn latch_once(&mut self, failure: LogError) -> LogError {
+        if self.failure.is_some() { failure } else { self.latch(failure) }
+    }
+
+    /// Encodes a batch after those that are staged already. [`Writer::write_staged`] writes all of them.
+    ///
+    /// `size` is the result of [`Writer::check`], and the active segment must have space for it
+    /// ([`Writer::is_full_for`]). A `record_limit` replaces the log's `max_record_bytes`.
+    pub(in crate::log) fn stage<'a>(
+        &mut self,
+        records: impl Iterator<Item: Borrow<NewRecord<'a>>>,
+        entry: EntryId,
+        size: BatchSize,
+        origin: Origin,
+        record_limit: Option<u64>,
+    ) -> Result<Appended, LogError> {
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
+        }
+
+        let first_offset = self.next;
+        let max_record_bytes = record_limit.unwrap_or(self.config.max_record_bytes);
+        let keeps_batches_whole = self.role.keeps_batches_whole(&self.config);
+        let now = unix_micros();
+        let unsynced = self.n_unsynced();
+        let mut timestamp_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
+        let mut n_more = size.n_records;
+        let batch = BatchFields { has_more: false, raft_index: entry.index };
+        let offset = self.next;
+        let term = entry.term;
+        let Origin { producer, transaction, .. } = origin;
+        let mut times = self.continued_times();
+        let mut stamp =
+            Stamp { offset, term, unsynced, batch, producer, transaction, ..Stamp::default() };
+
+        for record in records {
+            let record = record.borrow();
+            // Timestamps never go back, so that a record can be found by its time.
+            timestamp_us = record.timestamp_us.unwrap_or(now).max(timestamp_us);
+            stamp.timestamp_us = Some(timestamp_us);
+            stamp.created_ms = origin.created_ms(record, timestamp_us, now, max_record_bytes);
+            let stored = record.stored_at(timestamp_us);
+            let created_us = stamp.created_ms.map(|ms| ms * 1000).or_else(|| stored.created_us());
+            times.add(timestamp_us, created_us.unwrap_or(timestamp_us).min(timestamp_us));
+            n_more -= 1;
+            stamp.batch.has_more = keeps_batches_whole && n_more > 0;
+
+            self.buffer.reserve(size.max_frame_bytes());
+            self.buffer.add(self.active.base, self.store.end(), stamp.offset, |out| {
+                frame::encode_into(out, &stored, &stamp)
+            });
+
+            stamp.offset = stamp.offset.next();
+            // Only the first record of a batch names its producer.
+            stamp.producer = None;
+            stamp.unsynced = stamp.unsynced.saturating_add(1);
+        }
+
+        self.next = stamp.offset;
+        times.end = self.next;
+        self.new_times = times;
+        self.last_timestamp_us = timestamp_us;
+        Ok(self.end_batch(first_offset, transaction))
+    }
+
+    /// Like [`Writer::stage`], but writes the checked records as one stored batch.
+    pub(in crate::log) fn stage_storable(
+        &mut self,
+        records: &StorableRecords,
+        origin: Origin,
+    ) -> Result<Appended, LogError> {
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
+        }
+        let log_time_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
+        let batch = records.at(self.next, log_time_us, origin.producer, origin.transaction);
+        self.add_stored(batch, records.bytes(), records.sections(), Some(records.times));
+        Ok(self.end_batch(batch.offset, origin.transaction))
+    }
+
+    /// Encodes a stored batch that begins at the next offset. Without its `times`, the time index has to read it later.
+    fn add_stored(
+        &mut self,
+        batch: StoredBatch,
+        compressed: &[u8],
+        sections: Sections<'_>,
+        times: Option<BatchTimes>,
+    ) {
+        let stamped = StoredBatch { unsynced: self.n_unsynced(), ..batch };
+        let frame = stamped.encode(compressed, sections);
+        let offsets = batch.offset..batch.end();
+        self.buffer.add_stored(self.active.base, self.store.end(), offsets, &frame);
+        self.new_times = self.continued_times();
+        self.next = batch.end();
+        self.new_times.end = self.next;
+        match times {
+            Some(times) => self.new_times.add_batch(batch.timestamp_us, times),
+            None => self.new_times = TimeEntry::at(self.next),
+        }
+        self.last_timestamp_us = batch.last_timestamp_us();
+    }
+
+    /// Ends a batch whose records are staged, and returns the result that it has if its write succeeds.
+    #[inline]
+    fn end_batch(&mut self, first_offset: Offset, transaction: u64) -> Appended {
+        self.buffer.end_batch();
+        self.buffer.has_transaction |= transaction != 0;
+        let last_offset = Offset(self.next.0 - 1);
+        let durability =
+            if transaction == 0 { self.config.sync.durability() } else { Durability::Fsync };
+        Appended { first_offset, last_offset, durability }
+    }
+
+    /// Whether a record that arrives now would lose its arrival, since the log is ahead of the clock.
+    pub(super) fn displaces_arrivals(&self) -> bool {
+        is_displaced(unix_micros(), self.last_timestamp_us.max(self.damaged_timestamp_us))
+    }
+
+    /// The number of records before the next one that aren't known to be durable.
+    #[inline]
+    fn n_unsynced(&self) -> u32 {
+        u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX)
+    }
+
+    /// Encodes a received batch after those that are staged already. Its records keep their offsets and timestamps.
+    pub(in crate::log) fn stage_received(
+        &mut self,
+        batch: &ReceivedBatch<'_>,
+    ) -> Result<Appended, LogError> {
+        let first_offset = self.next;
+        let mut n_more = batch.size.n_records;
+        for received in batch.frames() {
+            let record = match received {
+                Received::Record(record) => record,
+                Received::Batch(stored) => {
+                    n_more -= stored.batch.summary.n_records;
+                    let EntryId { index: raft_index, term } =
+                        batch.entry.unwrap_or(EntryId::standalone(0));
+                    // Decompressing a batch for its times would hold up the appends.
+                    let is_plain = stored.batch.summary.codec.is_none();
+                    self.add_stored(
+                        StoredBatch { term, raft_index, ..stored.batch },
+                        stored.compressed,
+                        stored.sections,
+                        if is_plain { BatchTimes::of(&stored) } else { None },
+                    );
+                    continue;
+                }
+            };
+
+            n_more -= 1;
+            let own = record.batch();
+            let EntryId { index: raft_index, term } =
+                batch.entry.unwrap_or(EntryId { index: own.raft_index, term: record.term });
+            let raft_index = if batch.is_standalone { 0 } else { raft_index };
+            let (has_more, producer) = match batch.is_one_batch {
+                true => (n_more > 0, None),
+                false => (own.has_more, record.producer()),
+            };
+            let stamp = Stamp {
+                offset: record.offset,
+                term,
+                timestamp_us: record.timestamp_us,
+                unsynced: self.n_unsynced(),
+                batch: BatchFields { has_more, raft_index },
+                producer,
+                transaction: record.transaction(),
+                created_ms: None,
+            };
+
+            self.buffer.reserve(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
+            self.buffer.add(self.active.base, self.store.end(), record.offset, |out| {
+                frame::encode_again(out, &record, &stamp)
+            });
+            self.new_times = self.continued_times();
+            self.new_times.add(record.timestamp_us.unwrap_or(0), record.own_time_us().unwrap_or(0));
+            self.next = self.next.next();
+            self.new_times.end = self.next;
+            self.last_timestamp_us = record.timestamp_us.unwrap_or(self.last_timestamp_us);
+        }
+
+        assert_eq!(
+            n_more, 0,
+            "records that were checked haven't been staged: this is a bug in proglog"
+        );
+        self.buffer.end_batch();
+        let last_offset = Offset(self.next.0 - 1);
+        Ok(Appended { first_offset, last_offset, durability: self.config.sync.durability() })
+    }
+
+    /// The write buffer. It is empty between two groups, so it can be exchanged then.
+    pub(in crate::log) const fn buffer_mut(&mut self) -> &mut WriteBuffer {
+        &mut self.buffer
+    }
+
+    /// Continues in `segment`, after its last record. Returns the segment that was active.
+    fn switch_to(&mut self, segment: Arc<Segment>, files: Arc<OpenFiles>) -> Arc<Segment> {
+        let extent = segment.extent();
+        let file = StoreFile::new(Arc::clone(&files.store), segment.store_path());
+        self.store.switch_to(file, extent.end);
+        self.index_len = extent.n_records * ENTRY_BYTES;
+        self.files = files;
+        mem::replace(&mut self.active, segment)
+    }
+
+    fn mapped(&self) -> Result<&MappedIndex, LogError> {
+        match &self.files.index {
+            Index::Mapped(index) => Ok(index),
+            Index::Read(_) | Index::Absent => Err(self.not_mapped()),
+        }
+    }
+
+    /// The error if the index of the active segment isn't mapped. That is so only in a log that rejects appends.
+    fn not_mapped(&self) -> LogError {
+        self.index_error("write to", io::ErrorKind::PermissionDenied.into())
+    }
+
+    fn index_error(&self, action: &'static str, error: io::Error) -> LogError {
+        LogError::io(action, &self.dir.index_path(self.active.base), error)
+    }
+}
+
+pub(in crate::log) fn unix_micros() -> u64 {
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since_epoch.as_micros()).unwrap_or(u64::MAX)
+}

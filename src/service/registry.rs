@@ -1,0 +1,226 @@
+//! The logs that a server offers. Every protocol resolves a name to a [`LogHandle`] here, once for each request.
+
+use std::sync::Arc;
+
+use tokio::sync::SetOnce;
+
+use super::expiry::ExpiryCheck;
+use crate::decoding::DEFAULT_TOPIC;
+use crate::log::{CatalogError, CursorStatus, CursorUpdate, LogError, LogId, LogName, LogSummary};
+use crate::service::audit::{Actor, Event, Summary};
+use crate::service::vitals::Vitals;
+use crate::service::{
+    Append, ClusterInfo, LogHandle, Logs, NewRecord, PendingAppend, ProgressNote, Records,
+    ServiceError,
+};
+
+/// The default and the largest number of logs in a page.
+const MAX_PAGE_LOGS: u64 = 1000;
+
+/// The logs of a server. It listens while they are still being opened; until then, calls fail with `starting`.
+#[derive(Debug, Default)]
+pub struct LogRegistry {
+    opened: SetOnce<Opened>,
+    progress: ProgressNote,
+    is_replicated: bool,
+    expiry: ExpiryCheck,
+    /// The frequent removals by clients of all interfaces.
+    pub(crate) summary: Summary,
+    pub(crate) vitals: Arc<Vitals>,
+}
+
+#[derive(Debug)]
+struct Opened {
+    default: LogHandle,
+    set: Logs,
+}
+
+/// An append that its log has accepted.
+pub(crate) struct Queued {
+    pub(crate) pending: PendingAppend,
+    /// The number of its records that retention may remove at once.
+    pub(crate) n_expired: u64,
+}
+
+pub(crate) enum SubmitError<E> {
+    /// The caller's own check has rejected the records.
+    Invalid(E),
+    Service(ServiceError),
+}
+
+impl<E> From<ServiceError> for SubmitError<E> {
+    fn from(error: ServiceError) -> Self {
+        SubmitError::Service(error)
+    }
+}
+
+impl LogRegistry {
+    /// A registry whose logs are being opened.
+    #[must_use]
+    pub fn starting(progress: ProgressNote, is_replicated: bool) -> LogRegistry {
+        LogRegistry { progress, is_replicated, ..LogRegistry::default() }
+    }
+
+    pub(crate) fn with_vitals(self, vitals: Arc<Vitals>) -> LogRegistry {
+        LogRegistry { vitals, ..self }
+    }
+
+    /// Sets cursors for a client, and leaves a trace if that releases a hold or moves a group.
+    pub(crate) async fn set_cursors(
+        &self,
+        actor: &Actor,
+        updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
+    ) -> Result<Vec<CursorStatus>, ServiceError> {
+        let logs = self.set()?;
+        let mut events = Vec::new();
+        if let Some(catalog) = logs.backend.cached_catalog() {
+            for (log, _, update) in &updates {
+                events.extend(Event::of_cursor_update(&catalog, log, update));
+            }
+        }
+        let cursors = logs.set_cursors(updates).await?;
+        for event in events {
+            self.summary.add(actor, event, 1);
+        }
+        Ok(cursors)
+    }
+
+    /// Offers the logs of the default log's server. Only the first call counts.
+    pub fn open(&self, default: LogHandle) {
+        let set = Logs { backend: Arc::clone(&default.backend) };
+        let _ = self.opened.set(Opened { default, set });
+    }
+
+    fn now(&self) -> Result<&Opened, ServiceError> {
+        self.opened.get().ok_or_else(|| self.progress.refusal())
+    }
+
+    pub(crate) fn default_log(&self) -> Result<&LogHandle, ServiceError> {
+        Ok(&self.now()?.default)
+    }
+
+    /// All logs, with their cursors.
+    pub(crate) fn set(&self) -> Result<&Logs, ServiceError> {
+        Ok(&self.now()?.set)
+    }
+
+    /// The log of this name, which has to have `id` if one is given.
+    pub(crate) async fn get(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+    ) -> Result<LogHandle, ServiceError> {
+        match id.filter(|id| *id != LogId::default()) {
+            None if name.is_default() => self.default_log().cloned(),
+            Some(_) if name.is_default() => {
+                Err(LogError::from(CatalogError::LogReplaced { name: name.to_string() }).into())
+            }
+            _ => self.set()?.get(name, id).await,
+        }
+    }
+
+    /// Submits a client's append, without waiting until it is stored.
+    ///
+    /// `checked` is the result of checking the records. Its rejection is returned only if no earlier attempt has stored
+    /// them, because the topic's settings may have changed since that attempt.
+    pub(crate) async fn submit<E>(
+        &self,
+        name: &LogName,
+        log: &LogHandle,
+        append: Append,
+        checked: Result<(), E>,
+    ) -> Result<Queued, SubmitError<E>> {
+        // A second registry would overwrite versions.
+        if self.vitals.has_registry && name.topic() == DEFAULT_TOPIC {
+            let name = DEFAULT_TOPIC.to_owned();
+            let reserved = LogError::from(CatalogError::TopicReserved { name });
+            return Err(SubmitError::Service(reserved.into()));
+        }
+
+        if let Err(rejection) = checked {
+            // Boxing this future keeps that of every other append small.
+            let stored = Box::pin(log.find_stored(append)).await?;
+            let receipt = stored.ok_or(SubmitError::Invalid(rejection))?;
+            return Ok(Queued { pending: PendingAppend::done(receipt), n_expired: 0 });
+        }
+
+        let records: &[NewRecord] = match &append.records {
+            Records::Separate(batch) => &batch.records,
+            Records::Storable(records) => &[NewRecord {
+                timestamp_us: Some(records.first_timestamp_us()),
+                ..NewRecord::default()
+            }],
+        };
+        let n_expired = self.expiry.count(self.set()?, (name, log), records).await;
+        Ok(Queued { pending: log.submit_append(append).await?, n_expired })
+    }
+
+    /// A page of the logs that `is_visible` accepts, and the name after which the next page begins.
+    pub(crate) async fn page(
+        &self,
+        after: Option<LogName>,
+        limit: Option<u64>,
+        is_visible: impl Fn(&LogName) -> bool + Send + 'static,
+    ) -> Result<(Vec<LogSummary>, Option<LogName>), ServiceError> {
+        let limit = limit.unwrap_or(MAX_PAGE_LOGS).min(MAX_PAGE_LOGS) as usize;
+        let mut logs = self.set()?.list(after, limit + 1, is_visible).await?;
+        let has_more = logs.len() > limit;
+        logs.truncate(limit);
+        let next_after = logs.last().filter(|_| has_more).map(|last| last.name.clone());
+        Ok((logs, next_after))
+    }
+
+    /// Why clients should fail over.
+    pub(crate) fn unready(&self) -> Option<ServiceError> {
+        self.set().map_or_else(Some, |set| set.backend.unready())
+    }
+
+    /// Waits until the logs are open.
+    pub(crate) async fn opened(&self) -> &Logs {
+        &self.opened.wait().await.set
+    }
+
+    pub(crate) fn cluster(&self) -> Option<ClusterInfo> {
+        self.set().ok()?.backend.cluster()
+    }
+
+    /// Whether the logs are replicated. That is known before [`LogRegistry::cluster`] is.
+    pub(crate) const fn is_replicated(&self) -> bool {
+        self.is_replicated
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::{Log, RecoveryProgress};
+    use crate::testing::standalone::LocalLogSet;
+
+    #[tokio::test]
+    async fn a_starting_registry_rejects_with_the_progress_until_it_gets_its_logs() {
+        let note = ProgressNote::default();
+        let logs = LogRegistry::starting(note.clone(), true);
+        note.set(RecoveryProgress { n_examined: 1, n_segments: 3, position: 10, store_bytes: 40 });
+        let default = LogName::default();
+        for refusal in [logs.get(&default, None).await.err(), logs.set().err(), logs.unready()] {
+            let refusal = refusal.expect("an error");
+            assert_eq!(refusal.code(), "starting");
+            assert!(refusal.to_string().contains("segment 2 of 3, 10 of 40 bytes"), "{refusal}");
+        }
+        note.wait("b doesn't respond".to_owned());
+        let refusal = logs.unready().expect("an error");
+        assert_eq!(refusal.to_string(), "this node waits for its cluster: b doesn't respond");
+        assert!(logs.is_replicated() && logs.cluster().is_none());
+        let mut opened = std::pin::pin!(logs.opened());
+        assert!(futures_util::poll!(&mut opened).is_pending());
+
+        let dir = tempfile::tempdir().expect("a directory");
+        let log = Log::open_default(dir.path()).expect("a log");
+        let set = LocalLogSet::start(log, <_>::default(), None).expect("storage threads");
+        set.offer(&logs);
+        opened.await;
+        assert!(logs.get(&default, None).await.is_ok() && logs.set().is_ok());
+        assert!(logs.unready().is_none());
+        set.close().await.expect("a close");
+    }
+}

@@ -1,0 +1,526 @@
+//! One log of a server, open or not, and its state for callers that must not wait for its disk.
+//!
+//! Asking the log itself why it rejects appends waits for the write or sync in flight. So every part that may have
+//! changed the state publishes it here.
+//! A tailing reader waits on that state alone, so it keeps no file open.
+
+mod deletion;
+mod gate;
+mod removal;
+pub(crate) mod transactions;
+
+use std::fmt::Debug;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use tokio::sync::watch;
+
+use self::gate::Gate;
+use crate::locks::Mutex;
+use crate::log::directory::open_logs::{Files, LogFiles, OpenLogs};
+use crate::log::producers::{LogProducers, ProducerBudget};
+use crate::log::{
+    Catalog, Change, Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers,
+    Offset, PackOptions, PackStatus, RemovalKind, SegmentInfo, SegmentSize, StableHold, TimeRules,
+};
+use crate::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
+use crate::service::meter::Meter;
+use crate::service::{LogInfo, ServedBucket, ServedLog, ServiceError};
+
+/// The set that a log belongs to, as the log sees it. Its methods block, unless they say otherwise.
+pub(crate) trait SlotOwner: Debug + Send + Sync {
+    fn open(&self, slot: &Slot) -> Result<Log, LogError>;
+
+    /// Opens the log for a look, which keeps no file open.
+    fn peek(&self, slot: &Slot) -> Result<LogReader, LogError>;
+
+    /// The catalog with the cursors that other processes have set. Blocks.
+    fn latest_catalog(&self) -> Result<Arc<Catalog>, LogError>;
+
+    /// How much of a log holding cursors may keep.
+    fn hold_bytes(&self) -> u64;
+
+    /// The catalog in memory; `None` if it can't be read. Never blocks.
+    fn cached_catalog(&self) -> Option<Arc<Catalog>>;
+
+    /// The error of a request that needs the catalog while it can't be read. Never blocks.
+    fn damaged_catalog(&self) -> LogError;
+
+    /// Applies a change durably.
+    fn commit(&self, change: Change) -> Result<(), LogError>;
+
+    /// See [`CatalogReader::rewind_cursors`](crate::log::CatalogReader::rewind_cursors).
+    fn rewind_cursors(&self, slot: &Slot, log: &Log) -> Result<(), LogError>;
+
+    /// The server's bucket, if it runs with one. Never blocks.
+    fn bucket(&self) -> Option<&Arc<ServedBucket>>;
+
+    /// Records the error of a read, if it shows damage. Never blocks.
+    fn note_damage(&self, error: &LogError);
+
+    /// Whether the catalog in memory is known to be the durable one. Never blocks.
+    fn is_catalog_durable(&self) -> bool;
+
+    /// Asks the catalog to drop aborts that the log's own file has. Never blocks.
+    fn forget_aborts(&self, slot: &Slot, numbers: Vec<u64>);
+
+    fn open_logs(&self) -> &OpenLogs<Slot>;
+
+    /// The log's transactions in the catalog in memory, if that has the log. Never blocks.
+    fn numbers(&self, slot: &Slot) -> Option<Numbers>;
+
+    /// The rules of the log's topic. Never blocks.
+    fn time_rules(&self, slot: &Slot) -> TimeRules;
+}
+
+/// One log of a server.
+#[derive(Debug)]
+pub(crate) struct Slot {
+    pub(crate) name: LogName,
+    pub(crate) id: LogId,
+    pub(crate) meter: Meter,
+    /// Whether the log is compacted.
+    pub(crate) requires_keys: AtomicBool,
+    /// Whether the log has to be opened once before its offsets may be shown.
+    pub(crate) needs_recovery: AtomicBool,
+    pub(crate) gate: Gate,
+    pub(super) owner: Arc<dyn SlotOwner>,
+    files: LogFiles,
+    pub(super) producers: LogProducers,
+    state: watch::Sender<LogState>,
+    /// Makes reading the log and publishing the result one step, so that an old state never replaces a newer one.
+    publishing: Mutex<()>,
+    /// Held while old records are removed or evicted, so that the log's start never goes back.
+    removing: Mutex<()>,
+    /// Whether the aborts that wait in the catalog are being saved.
+    is_saving: AtomicBool,
+    has_failed_to_save: AtomicBool,
+    has_checked_cursors: AtomicBool,
+}
+
+/// The state of a log when it was last published.
+#[derive(Debug)]
+pub(super) struct LogState {
+    append_offset: Offset,
+    pub(super) stable_offset: Offset,
+    limits: StableLimits,
+    /// The records below this offset are deleted.
+    deleted_to: Offset,
+    /// While the log is closed: the offsets that it has lost before its oldest segment.
+    lost_start: Option<Range<Offset>>,
+    /// Why the log itself rejects appends, if it does.
+    pub(super) refusal: Option<ServiceError>,
+    /// Why no record will follow: the server stops, or the log is deleted.
+    pub(super) end: Option<LogError>,
+    files: Files,
+    durability: Durability,
+    max_record_bytes: u64,
+}
+
+/// What keeps the stable offset of a log below its end.
+#[derive(Debug, Default)]
+struct StableLimits {
+    /// Where the oldest open transaction begins.
+    open_from: Option<Offset>,
+    /// The ends at which the log is about to join transactions.
+    joining_at: Vec<Offset>,
+    /// Applies `joining_at` to the open log. It is taken again if the log is reopened during a join.
+    hold: Option<StableHold>,
+}
+
+impl AsRef<LogFiles> for Slot {
+    fn as_ref(&self) -> &LogFiles {
+        &self.files
+    }
+}
+
+impl Slot {
+    /// The slot of a closed log with these segments.
+    pub(crate) fn new(
+        (name, id): (LogName, LogId),
+        segments: Vec<SegmentInfo>,
+        config: &LogConfig,
+        meter: Meter,
+        owner: Arc<dyn SlotOwner>,
+        producer_budget: &Arc<ProducerBudget>,
+    ) -> Slot {
+        let end = segments.last().map_or(Offset(0), |segment| segment.next_offset);
+        let state = LogState {
+            append_offset: end,
+            stable_offset: end,
+            limits: StableLimits::default(),
+            deleted_to: Offset(0),
+            lost_start: None,
+            refusal: None,
+            end: None,
+            files: Files::Closed(segments.clone()),
+            durability: config.sync.durability(),
+            max_record_bytes: config.max_record_bytes,
+        };
+
+        Slot {
+            name,
+            id,
+            meter,
+            requires_keys: AtomicBool::new(false),
+            needs_recovery: AtomicBool::new(false),
+            gate: Gate::default(),
+            owner,
+            files: LogFiles::new(id, Files::Closed(segments)),
+            producers: LogProducers::new(producer_budget),
+            state: watch::Sender::new(state),
+            publishing: Mutex::default(),
+            removing: Mutex::default(),
+            is_saving: AtomicBool::new(false),
+            has_failed_to_save: AtomicBool::new(false),
+            has_checked_cursors: AtomicBool::new(false),
+        }
+    }
+
+    /// The slot of a default log, which stays open.
+    pub(crate) fn of_default(
+        log: Arc<Log>,
+        meter: Meter,
+        owner: Arc<dyn SlotOwner>,
+        producer_budget: &Arc<ProducerBudget>,
+    ) -> Slot {
+        let slot =
+            Slot::new(Default::default(), Vec::new(), log.config(), meter, owner, producer_budget);
+        log.know_stores(&Default::default());
+        *slot.files.lock.write() = Files::Open(slot.install(log));
+        slot
+    }
+
+    /// Tells a new slot what its log has lost, so that nobody takes that for a truncation before the log is opened.
+    pub(crate) fn set_lost_start(&self, lost_start: Option<Range<Offset>>) {
+        self.state.send_modify(|now| now.lost_start = lost_start);
+    }
+
+    /// The name for messages, which name only named logs.
+    pub(crate) fn label(&self) -> Option<&str> {
+        (!self.name.is_default()).then(|| self.name.as_str())
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<LogState> {
+        self.state.subscribe()
+    }
+
+    /// Works with the log, and opens it first if need be. Blocks.
+    pub(crate) fn with_log<T>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Log) -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
+        let owner = &self.owner;
+        let check_end = || self.state.borrow().end.clone().map_or(Ok(()), Err);
+        // A deleted log must not make another one close. The default log stays readable after its end.
+        if !self.name.is_default() {
+            check_end()?;
+        }
+        let open = |_: &Files| {
+            check_end()?;
+            Ok(self.install(Arc::new(owner.open(self)?)))
+        };
+        let done = owner.open_logs().with_log(self, open, Slot::close_idle, work);
+        done.inspect_err(|error| owner.note_damage(error))
+    }
+
+    /// Works with the log if it is open. That doesn't count as a use.
+    pub(crate) fn if_open<T>(&self, work: impl FnOnce(&Log) -> T) -> Option<T> {
+        self.files.lock.read().log().map(work)
+    }
+
+    /// Publishes a log that has just been opened.
+    fn install(&self, log: Arc<Log>) -> Arc<Log> {
+        let refusal = log.refusal().map(ServiceError::from);
+        if let (Some(name), Some(refusal)) = (self.label(), &refusal) {
+            tracing::error!(
+                log = name,
+                code = refusal.code.name(),
+                "READ-ONLY: {refusal}; {}",
+                refusal.hint()
+            );
+        }
+        self.state.send_modify(|now| {
+            now.append_offset = log.append_offset();
+            now.deleted_to = now.deleted_to.max(log.deleted_to());
+            now.refusal = refusal;
+            now.files = Files::Open(Arc::clone(&log));
+            now.follow(self.numbers().as_ref());
+        });
+        log.keep_bounds();
+        self.note_lost_segments(&log);
+        log
+    }
+
+    /// Records the segments that the open log has lost. Nobody may ever try to read them.
+    pub(crate) fn note_lost_segments(&self, log: &Log) {
+        for damage in log.inventory().losses() {
+            self.owner.note_damage(&LogError::Corrupt(damage.clone()));
+        }
+    }
+
+    /// Sets the cursors back that lie beyond the log's end, unless an earlier append has done so. Blocks.
+    pub(super) fn check_cursors(&self, log: &Log) -> Result<(), LogError> {
+        if !self.has_checked_cursors.load(Ordering::Relaxed) {
+            self.owner.rewind_cursors(self, log)?;
+            self.has_checked_cursors.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Makes the open log reject appends if its active store was deleted or replaced.
+    pub(crate) fn check_store(&self, log: &Log) {
+        if log.reject_if_store_is_lost() {
+            self.publish(log);
+        }
+    }
+
+    /// Saves the producer table of the open log, if it should leave the memory.
+    pub(crate) fn save_idle_producers(&self, log: &Log, now: Instant) {
+        if self.producers.save_to_unload(log, now) {
+            // The sync may have failed.
+            self.publish(log);
+        }
+    }
+
+    /// Publishes the state of the open log. Waits for the write or sync in flight.
+    pub(crate) fn publish(&self, log: &Log) {
+        let _publishing = self.publishing.lock();
+        let next = log.append_offset();
+        let refusal = log.refusal().map(ServiceError::from);
+        let was_well = matches!(&*self.state.borrow(), LogState { refusal: None, end: None, .. });
+        if let Some(refusal) = refusal.as_ref().filter(|_| was_well) {
+            let log = self.label();
+            let code = refusal.code.name();
+            tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
+            if let Some(lost @ LogError::StoreLost { .. }) = refusal.cause() {
+                self.owner.note_damage(lost);
+            }
+        }
+        self.state.send_modify(|now| {
+            now.append_offset = next;
+            now.stable_offset = log.stable_offset();
+            now.refusal = refusal;
+        });
+    }
+
+    /// Publishes that no record will follow. The log is never opened again.
+    pub(crate) fn end(&self, reason: LogError) {
+        self.state.send_modify(|now| now.end = now.end.take().or(Some(reason)));
+    }
+
+    /// Syncs and closes the log: a named one once nobody uses it. The default log stays readable.
+    pub(crate) fn close(&self) -> Result<(), LogError> {
+        self.if_open(|log| self.producers.save_at_shutdown(log));
+        if !self.name.is_default() {
+            let closed = self.close_files(&mut self.files.lock.write());
+            // A Kafka connection may keep the slot of a deleted log.
+            self.producers.forget();
+            return closed;
+        }
+        let closed = self.if_open(Log::close).unwrap_or(Ok(()));
+        closed.inspect_err(|error| tracing::error!(%error, "closing the log failed"))
+    }
+
+    /// Saves the bounds of a closed log that has none. An open log saves them when it is closed.
+    pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
+        match &*self.files.lock.read() {
+            Files::Closed(_) => self.owner.peek(self)?.save_missing_bounds(),
+            Files::Open(_) => Ok(()),
+        }
+    }
+
+    /// Closes an idle log. One that rejects appends stays open, so that the reason is kept.
+    fn close_idle(&self, files: &mut Files) {
+        files.log().inspect(|log| self.check_store(log));
+        if self.state.borrow().refusal.is_none() {
+            // The failure is logged, and the next use recovers the log.
+            let _ = self.close_files(files);
+        }
+    }
+
+    /// Applies new settings. The next use opens the log with them.
+    pub(crate) fn reconfigure(&self, config: &LogConfig) -> Result<(), LogError> {
+        let mut files = self.files.lock.write();
+        self.state.send_modify(|now| now.max_record_bytes = config.max_record_bytes);
+        let limits = |config: &LogConfig| (config.segment_bytes, config.max_record_bytes);
+        files.log().inspect(|log| self.check_store(log));
+        match files.log() {
+            // The open file may be the only copy of its records.
+            Some(log) if matches!(log.refusal(), Some(LogError::StoreLost { .. })) => Ok(()),
+            Some(log) if limits(log.config()) != limits(config) => self.close_files(&mut files),
+            _ => Ok(()),
+        }
+    }
+
+    fn close_files(&self, files: &mut Files) -> Result<(), LogError> {
+        let Some(log) = files.log() else { return Ok(()) };
+        self.producers.save_before_close(log);
+        self.save_outcomes_before_close(log);
+        let lost_start = log.lost_start();
+        let closed = self.files.close(files);
+        self.owner.open_logs().remove(self.id);
+        self.state.send_modify(|now| {
+            now.files = files.clone();
+            now.lost_start = lost_start;
+            now.refusal = None;
+            now.follow(None);
+        });
+        closed.inspect_err(
+            |error| tracing::error!(log = self.label(), %error, "closing the log failed"),
+        )
+    }
+
+    /// Does something that may make the log reject appends.
+    pub(crate) fn changing<T>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Log) -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
+        self.with_log(|log| {
+            let done = work(log);
+            self.publish(log);
+            done
+        })
+    }
+
+    /// The state of the log, apart from its disk.
+    pub(crate) fn info(&self) -> LogInfo {
+        let now = self.state.borrow();
+        let (first_local, next, committed) = match &now.files {
+            Files::Open(log) => {
+                let committed = log.committed_offset().min(log.durable_offset());
+                let first_local = log.first_local();
+                let stable = log.stable_offset();
+                (first_local, stable, committed.min(stable))
+            }
+            Files::Closed(segments) => {
+                let start = segments.first().map_or(now.append_offset, |first| first.base_offset);
+                (start, now.stable_offset, now.stable_offset)
+            }
+        };
+        let refusal = now.end.clone().map(ServiceError::from).or_else(|| now.refusal.clone());
+        let durability = now.durability;
+        let max_record_bytes = now.max_record_bytes;
+        let lowest = self.first_retained(first_local).max(now.deleted_to.min(next));
+        LogInfo { lowest, next, committed, durability, max_record_bytes, refusal, disk: None }
+    }
+
+    /// The first offset on the disk.
+    fn first_local(&self) -> Offset {
+        let now = self.state.borrow();
+        match &now.files {
+            Files::Open(log) => log.first_local(),
+            Files::Closed(segments) => {
+                segments.first().map_or(now.append_offset, |it| it.base_offset)
+            }
+        }
+    }
+
+    /// The end of the log, which may be beyond its stable offset.
+    pub(crate) fn append_offset(&self) -> Offset {
+        let now = self.state.borrow();
+        now.files.log().map_or(now.append_offset, Log::append_offset)
+    }
+
+    pub(crate) fn segments(&self) -> Vec<SegmentInfo> {
+        self.state.borrow().files.segments()
+    }
+}
+
+impl ServedLog for Arc<Slot> {
+    fn offsets(&self) -> Range<Offset> {
+        self.first_retained(Slot::first_local(self))..self.append_offset()
+    }
+
+    fn log_start(&self) -> Offset {
+        self.info().lowest
+    }
+
+    fn first_local(&self) -> Offset {
+        Slot::first_local(self)
+    }
+
+    fn stable_offset(&self) -> Offset {
+        self.info().next
+    }
+
+    fn meter(&self) -> Meter {
+        self.meter.clone()
+    }
+
+    fn files(&self) -> &LogFiles {
+        &self.files
+    }
+
+    fn problem(&self) -> Option<ServiceError> {
+        self.info().refusal
+    }
+
+    fn lost_start(&self) -> Option<Range<Offset>> {
+        let now = self.state.borrow();
+        now.files.log().map_or_else(|| now.lost_start.clone(), Log::lost_start)
+    }
+
+    fn pack_status(&self) -> Result<PackStatus, LogError> {
+        match self.if_open(Log::pack_status) {
+            Some(status) => Ok(status),
+            None => Ok(self.owner.peek(self)?.pack_status()),
+        }
+    }
+
+    fn segment_sizes(&self) -> Result<Vec<SegmentSize>, LogError> {
+        match self.if_open(Log::segment_sizes) {
+            Some(sizes) => Ok(sizes),
+            None => Ok(self.owner.peek(self)?.segment_sizes()),
+        }
+    }
+
+    fn seal_to_pack(&self) -> Result<(), LogError> {
+        self.changing(Log::seal_to_pack)
+    }
+
+    fn prepare_pass(&self, options: &PackOptions, _: &mut bool) -> Result<Offset, LogError> {
+        if options.compact {
+            self.changing(|log| self.producers.save_before_compaction(log))?;
+        }
+        Ok(options.before)
+    }
+
+    fn with_files(
+        &self,
+        work: &mut dyn FnMut(&Log) -> Result<(), LogError>,
+    ) -> Result<(), LogError> {
+        self.changing(work)
+    }
+
+    fn is_pass_in_the_way(&self) -> bool {
+        self.state.borrow().end.is_some() || self.files.lock.has_writer()
+    }
+}
+
+impl RetainedLog for Arc<Slot> {
+    fn segments(&self) -> Vec<SegmentInfo> {
+        Slot::segments(self)
+    }
+
+    fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
+        let of_open = |log: &Log| timestamps_of_open(log, offsets);
+        self.if_open(of_open).unwrap_or_else(|| {
+            let log = self.owner.peek(self)?;
+            match timestamps(offsets, |offset| log.read_raw(offset)) {
+                Err(LogError::Compacted { .. }) => self.with_log(of_open),
+                times => times,
+            }
+        })
+    }
+
+    fn seal(&self) -> Result<(), LogError> {
+        self.changing(Log::seal)
+    }
+
+    fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
+        self.trim(RemovalKind::Retention, offset)
+    }
+}

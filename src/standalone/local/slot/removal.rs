@@ -1,0 +1,162 @@
+//! Removes the oldest records of a slot's log, or evicts them.
+//!
+//! Invariant: the catalog has the log's start durably before any local file goes. Otherwise a crash would make evicted
+//! records look removed, or removed records look evicted.
+
+use std::sync::Arc;
+
+use super::Slot;
+use crate::log::{
+    LogEntry, LogError, Offset, RemovalFacts, RemovalKind, RemovalPlan, SegmentInfo,
+    counted_for_hold,
+};
+use crate::service::{Evicted, ServedLog};
+
+impl Slot {
+    /// Removes the segments that lie wholly below `offset`, unless a cursor or an open transaction holds them. The next
+    /// offset empties the log. Returns the new log start offset.
+    pub(super) fn trim(
+        self: &Arc<Self>,
+        kind: RemovalKind,
+        offset: Offset,
+    ) -> Result<Offset, LogError> {
+        let _removing = self.removing.lock();
+        let (entry, segments) = self.entry_and_segments()?;
+        let plan = self.facts(&entry, &segments).plan(kind, offset)?;
+        plan.warn_if_unread();
+        // A log that is held from its start isn't opened.
+        if plan.before < offset && plan.before <= self.first_retained(Slot::first_local(self)) {
+            return Ok(plan.old_start);
+        }
+        self.remove_segments(&plan)?;
+
+        let start = self.info().lowest;
+        if let Some(change) = plan.final_change(start) {
+            self.owner.commit(change)?;
+        }
+        Ok(start)
+    }
+
+    /// The log's latest entry, and its segments as a hold counts them. The caller holds `removing`.
+    pub(super) fn entry_and_segments(
+        self: &Arc<Self>,
+    ) -> Result<(LogEntry, Vec<SegmentInfo>), LogError> {
+        let entry = self.owner.latest_catalog()?.find(&self.name, Some(self.id))?.clone();
+        let mut segments = Slot::segments(self);
+        if entry.hold().is_some() {
+            segments =
+                counted_for_hold(segments, self.owner.hold_bytes(), || self.segment_sizes())?;
+        }
+        Ok((entry, segments))
+    }
+
+    pub(super) fn facts<'a>(
+        &self,
+        entry: &'a LogEntry,
+        segments: &'a [SegmentInfo],
+    ) -> RemovalFacts<'a, 'a> {
+        // Records that were appended after the segments were listed aren't judged, so they must not go.
+        let listed_end = segments.last().map_or(Offset(u64::MAX), |last| last.next_offset);
+        RemovalFacts {
+            entry,
+            segments,
+            first_local: self.first_local(),
+            stable_offset: self.info().next.min(listed_end),
+            append_offset: self.append_offset(),
+            hold_bytes: self.owner.hold_bytes(),
+        }
+    }
+
+    /// Removes the evicted records and the whole segments of a plan. The caller holds `removing`.
+    pub(super) fn remove_segments(
+        self: &Arc<Self>,
+        plan: &RemovalPlan<'_>,
+    ) -> Result<(), LogError> {
+        self.changing(|log| {
+            self.store_eviction(plan)?;
+            self.producers.save_before_trim(log, plan.before);
+            log.trim(plan.before)?;
+            // On a full disk, the save succeeds only now.
+            self.producers.save_before_trim(log, plan.before);
+            Ok(())
+        })
+    }
+
+    /// [`Slot::trim`] at an operator's request, for which the bucket saves its last state.
+    pub(in crate::standalone::local) fn truncate(
+        self: &Arc<Self>,
+        offset: Offset,
+    ) -> Result<Offset, LogError> {
+        let note_truncation = || {
+            if let Some(served) = self.owner.bucket() {
+                served.note_truncation();
+            }
+        };
+        // A cycle may see the new start before the truncation returns, or only later.
+        note_truncation();
+        let start = self.trim(RemovalKind::Truncation, offset);
+        note_truncation();
+        start
+    }
+
+    /// Evicts the sealed segments that lie wholly below `before`.
+    pub(crate) fn evict_before(self: &Arc<Self>, before: Offset) -> Result<(), LogError> {
+        let _removing = self.removing.lock();
+        self.changing(|log| {
+            // The log has just been deleted.
+            let Some(entry) = self.entry() else { return Ok(()) };
+            let mut sealed = log.segments();
+            sealed.pop();
+            let kind =
+                RemovalKind::Eviction { last_timestamp_us: log.last_timestamp_us().unwrap_or(0) };
+            let plan = self.facts(&entry, &sealed).plan(kind, before)?;
+            self.store_eviction(&plan)?;
+            self.producers.save_before_trim(log, plan.first_local);
+            log.truncate_before(plan.first_local).map(drop)
+        })
+    }
+
+    /// The log's entry in the catalog in memory.
+    fn entry(&self) -> Option<LogEntry> {
+        self.owner.cached_catalog()?.find(&self.name, Some(self.id)).ok().cloned()
+    }
+
+    fn store_eviction(&self, plan: &RemovalPlan<'_>) -> Result<(), LogError> {
+        plan.eviction_change().map_or(Ok(()), |change| self.owner.commit(change))
+    }
+
+    /// The first offset on the disk or in the bucket, if the log's files begin at `first_local`. Never blocks.
+    pub(super) fn first_retained(&self, first_local: Offset) -> Offset {
+        if first_local == Offset(0) {
+            return first_local;
+        }
+        match self.owner.cached_catalog() {
+            Some(catalog) => catalog.eviction(&self.name).first_retained(first_local),
+            // A read from the start has to report the damaged catalog, and not skip the evicted records.
+            None if self.owner.bucket().is_some() => Offset(0),
+            None => first_local,
+        }
+    }
+
+    /// See [`Catalog::aborts_kept_from`](crate::log::Catalog::aborts_kept_from). Without a catalog, all are kept.
+    pub(crate) fn aborts_kept_from(&self) -> Option<Offset> {
+        self.owner
+            .cached_catalog()
+            .map_or(Some(Offset(0)), |catalog| catalog.aborts_kept_from(&self.name))
+    }
+
+    /// The log's evicted records. With a bucket and a damaged catalog, nobody knows whether there are any.
+    pub(crate) fn evicted(&self) -> Result<Option<Evicted>, LogError> {
+        let owner = &self.owner;
+        let first_local = Slot::first_local(self);
+        match owner.cached_catalog() {
+            Some(catalog) => {
+                Ok(Evicted::of((&self.name, self.id), first_local, &catalog, owner.bucket()))
+            }
+            None if owner.bucket().is_some() && first_local > Offset(0) => {
+                Err(owner.damaged_catalog())
+            }
+            None => Ok(None),
+        }
+    }
+}
