@@ -8,7 +8,7 @@ use hyper::header::{HeaderMap, HeaderValue};
 use prost::Message;
 use tokio::runtime::{Builder, Runtime};
 
-use super::deadline::Deadline;
+use super::call::Deadline;
 use crate::log::MAX_PARTITIONS;
 use crate::text::json_record::MAX_DOCUMENT_RECORDS;
 use crate::wire::codec::{MAX_CURSORS, MAX_HEADERS, MessageLimits};

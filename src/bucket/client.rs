@@ -1,18 +1,21 @@
 //! The requests for the objects of one backup. It counts them, and names the object in each error.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
+use tokio::time::sleep;
 
 use super::s3::S3;
 use super::store::{BucketStore, Condition, Object, Response};
 use super::url::BucketUrl;
 use crate::log::copies::bucket::{
-    Increment, Key, Manifest, PackReader, Root, StoredPack, damaged_pack,
+    Increment, IncrementEntry, Key, Manifest, PackReader, Root, StoredIncrement, StoredPack,
+    damaged_pack,
 };
-use crate::log::{LogError, LogId, ObjectId};
+use crate::log::{LogError, LogId, ObjectId, Offset};
 
 /// The most objects that S3 deletes with one request.
 const MAX_DELETED: usize = 1000;
@@ -265,5 +268,138 @@ impl Bucket {
             .await?;
         }
         Ok(())
+    }
+}
+
+/// The beginning of the object that a check leaves under the name of a manifest.
+pub(super) const CHECK_TEXT: &[u8] = b"a check of conditional writes";
+
+/// Checks a store's conditional writes, on which fencing relies. Every writer does so before it first replaces the root.
+impl Bucket {
+    /// Makes later checks keep the store's interval between their writes, which takes a few seconds. A takeover needs
+    /// that, since it has only one attempt. A server's cycle needs it only once a quick check has failed.
+    pub(crate) fn pace_checks(&self) {
+        self.paces_checks.store(true, Ordering::Relaxed);
+    }
+
+    async fn pause_between_writes(&self) {
+        let interval = self.store.write_interval();
+        if self.paces_checks.load(Ordering::Relaxed) && !interval.is_zero() {
+            sleep(interval).await;
+        }
+    }
+
+    /// Fails unless the store accepts exactly the writes whose conditions hold. It leaves a small object of this
+    /// `cycle`, which the sweep deletes.
+    pub(crate) async fn check_conditions(&self, cycle: u64) -> Result<(), LogError> {
+        let checked = self.try_conditions(Key::Manifest(ObjectId::new(cycle))).await;
+        if matches!(checked, Err(LogError::BucketUnavailable { .. })) {
+            self.pace_checks();
+        }
+        checked
+    }
+
+    async fn try_conditions(&self, key: Key) -> Result<(), LogError> {
+        let bytes = Bytes::from_static(CHECK_TEXT);
+        self.put_if(key, bytes.clone(), Condition::Always).await?;
+        self.learn_form_of_etags(key).await?;
+        let other = Condition::IfVersion("\"00000000000000000000000000000000\"".to_owned());
+        for (header, condition) in [("If-None-Match", Condition::IfAbsent), ("If-Match", other)] {
+            self.pause_between_writes().await;
+            if self.put_if(key, bytes.clone(), condition).await? {
+                return Err(self.unsupported(&format!(
+                    "ignores {header}, so two writers could overwrite each other's backups"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces an object under a condition that holds, first with the ETag's quotes and then without them.
+    async fn learn_form_of_etags(&self, key: Key) -> Result<(), LogError> {
+        let changed = || LogError::BucketUnavailable {
+            reason: format!(
+                "{}/{key} has changed during the check of conditional writes; try again",
+                self.url
+            ),
+        };
+        let version = self.find(key, None).await?.ok_or_else(changed)?.version;
+        let bytes = Bytes::from([CHECK_TEXT, b", replaced"].concat());
+        for strips_quotes in [false, true] {
+            self.strips_quotes.store(strips_quotes, Ordering::Relaxed);
+            self.pause_between_writes().await;
+            if self.swap(key, bytes.clone(), Condition::IfVersion(version.clone())).await? {
+                return Ok(());
+            }
+        }
+        // An earlier attempt to create the object may have taken effect late.
+        if self.find(key, None).await?.is_none_or(|object| object.version != version) {
+            return Err(changed());
+        }
+        Err(self
+            .unsupported("rejects an If-Match that holds, so the backup could never be updated"))
+    }
+
+    fn unsupported(&self, flaw: &str) -> LogError {
+        let reason =
+            format!("the server of {} {flaw}: use one that supports conditional writes", self.url);
+        LogError::BucketRejected { reason }
+    }
+}
+
+/// The size of the first request for a table of contents, which is enough for about 400 logs.
+const HEAD_BYTES: u64 = 16 << 10;
+
+/// Fewer unneeded bytes than this are downloaded, to save a request.
+const MIN_SKIPPED_BYTES: u64 = 256 << 10;
+
+/// Reads parts of an increment. The few records of a quiet log may lie among megabytes that packs have by now.
+impl Bucket {
+    /// Downloads an increment's table of contents.
+    pub(crate) async fn increment_contents(
+        &self,
+        stored: StoredIncrement,
+    ) -> Result<Vec<IncrementEntry>, LogError> {
+        let key = Key::Increment(stored.id);
+        let mut n_bytes = 0;
+        while n_bytes < stored.n_bytes {
+            n_bytes = n_bytes.saturating_mul(8).max(HEAD_BYTES).min(stored.n_bytes);
+            let head = self.get(key, Some(0..n_bytes)).await?;
+            if let Some(entries) = Increment::contents(&self.url, stored.id, &head)? {
+                return Ok(entries);
+            }
+        }
+        Err(LogError::BucketDamaged { path: key.path(&self.url), reason: "its checksum is wrong" })
+    }
+
+    /// Downloads those packs of an increment that have records of the `wanted` logs, from their offsets on.
+    pub(super) async fn increment_part(
+        &self,
+        stored: StoredIncrement,
+        wanted: &BTreeMap<LogId, Offset>,
+    ) -> Result<Increment, LogError> {
+        let is_wanted = |log: LogId, end: Offset| wanted.get(&log).is_some_and(|from| *from < end);
+        if stored.n_bytes < MIN_SKIPPED_BYTES {
+            let mut increment = self.increment(stored.id).await?;
+            increment.packs.retain(|(log, info, _)| is_wanted(*log, info.end));
+            return Ok(increment);
+        }
+        let mut entries = self.increment_contents(stored).await?;
+        entries.retain(|entry| is_wanted(entry.log, entry.info.end));
+        let runs = Vec::from_iter(
+            entries.chunk_by(|one, next| next.bytes.start - one.bytes.end < MIN_SKIPPED_BYTES),
+        );
+        let mut packs = Vec::new();
+        for run in runs {
+            let start = run[0].bytes.start;
+            let end = run[run.len() - 1].bytes.end;
+            let bytes = self.get(Key::Increment(stored.id), Some(start..end)).await?;
+            for entry in run {
+                let within =
+                    (entry.bytes.start - start) as usize..(entry.bytes.end - start) as usize;
+                packs.push((entry.log, entry.info, bytes[within].to_vec()));
+            }
+        }
+        Ok(Increment { packs })
     }
 }

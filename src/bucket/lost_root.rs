@@ -4,8 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::client::Bucket;
-use super::conditions::CHECK_TEXT;
+use super::client::{Bucket, CHECK_TEXT};
 use super::store::Condition;
 use crate::log::copies::bucket::{Committed, Key, Manifest, Root};
 use crate::log::{BucketState, LogError, ObjectId};
@@ -87,7 +86,7 @@ impl Bucket {
         Ok(Some(state))
     }
 
-    /// The time of a manifest's cut. `None` for the probe of `conditions.rs`, which is only named like a manifest.
+    /// The time of a manifest's cut. `None` for the probe of `client.rs`, which is only named like a manifest.
     pub(super) async fn cut_time(&self, id: ObjectId) -> Result<Option<u64>, LogError> {
         let bytes = self.get(Key::Manifest(id), None).await?;
         if bytes.starts_with(CHECK_TEXT) {

@@ -2,12 +2,9 @@
 //! objects, and `service/bucket` the server's part.
 //!
 //! - `url`, `store`, `s3`: where a bucket is, the four requests that are used, and their implementation
-//! - `transport`, `patience`: when a request times out, and when it is repeated
 //! - `memory`: a store in memory that fails on request, for tests
 //! - `client`: those requests for roots, manifests and packs
-//! - `conditions`: the check that a store supports compare-and-swap
 //! - `takeover`, `lost_root`: what a takeover checks first, and how it writes a lost root again
-//! - `increments`: reads parts of an increment
 //! - `arrival`, `manifest_cache`, `piece_cache`, `piece_file`: downloads for reads of evicted records
 //! - `sweep`: deletes what no manifest needs
 //! - `states`: chooses the manifest to restore
@@ -18,15 +15,12 @@
 
 mod arrival;
 mod client;
-mod conditions;
 mod download;
-mod increments;
 mod lost_root;
 mod manifest_cache;
 #[cfg(any(test, feature = "simulation"))]
 #[cfg_attr(not(feature = "simulation"), allow(unreachable_pub, reason = "a simulation exports it"))]
 pub(crate) mod memory;
-mod patience;
 mod piece_cache;
 mod piece_file;
 mod restore;
@@ -35,7 +29,6 @@ mod states;
 mod store;
 pub(crate) mod sweep;
 mod takeover;
-mod transport;
 mod url;
 pub(crate) mod verify;
 

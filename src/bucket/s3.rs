@@ -5,22 +5,27 @@
 
 use std::error::Error as StdError;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fmt, io, iter};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use http_body_util::{BodyExt, StreamBody};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Setting, Checksum};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
+    HttpResponse, HttpResponseBody, HttpService, ReqwestConnector,
+};
 use object_store::path::Path;
 use object_store::{
-    BackoffConfig, ClientOptions, Error, GetOptions, GetResult, ObjectStore, PutMode, RetryConfig,
-    UpdateVersion,
+    BackoffConfig, ClientOptions, Error, GetOptions, GetResult, ObjectStore, PutMode, PutPayload,
+    RetryConfig, UpdateVersion,
 };
-use tokio::time::{Instant, sleep};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout};
 
-use super::patience::Patience;
 use super::store::{BucketStore, Condition, Object, Response};
-use super::transport::Connector;
 use super::url::BucketUrl;
 
 /// The most memory that is reserved for a download before its bytes have arrived.
@@ -338,6 +343,183 @@ impl fmt::Debug for S3 {
     }
 }
 
+// Lets a command wait out an outage of the store. A server needs none of this, because its next cycle tries again.
+
+/// For how long one request is repeated. S3 may respond with 503 for minutes while it scales.
+const MAX_OUTAGE: Duration = Duration::from_secs(10 * 60);
+
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+
+/// The codes of S3's errors that Amazon's clients retry although their status may be 400.
+const TRANSIENT_CODES: [&str; 8] = [
+    "RequestTimeout",
+    "RequestTimeoutException",
+    "PriorRequestNotComplete",
+    "SlowDown",
+    "Throttling",
+    "ThrottlingException",
+    "RequestThrottled",
+    "RequestLimitExceeded",
+];
+
+/// Decides whether a failed request is sent again.
+#[derive(Debug, Default)]
+pub(super) struct Patience {
+    has_succeeded: AtomicBool,
+}
+
+impl Patience {
+    pub(super) fn note_success(&self) {
+        self.has_succeeded.store(true, Ordering::Relaxed);
+    }
+
+    /// The pause before the next attempt of a request that was first sent at `begun`. `None` if it has failed for good.
+    pub(super) fn pause_after(&self, error: &Error, begun: Instant) -> Option<Duration> {
+        let waited = begun.elapsed();
+        (waited < MAX_OUTAGE && self.may_pass(error))
+            .then(|| (waited / 2).clamp(MIN_PAUSE, MAX_PAUSE))
+    }
+
+    fn may_pass(&self, error: &Error) -> bool {
+        let text = error.to_string();
+        match text.split_once("status code: ") {
+            Some((_, response)) => is_transient(response),
+            // If the store has never responded, its address is more likely wrong.
+            None => {
+                matches!(error, Error::Generic { .. }) && self.has_succeeded.load(Ordering::Relaxed)
+            }
+        }
+    }
+}
+
+/// Whether a response, given as its status followed by its body, reports a failure that may pass.
+fn is_transient(response: &str) -> bool {
+    match response.get(..3).and_then(|status| status.parse::<u16>().ok()) {
+        // The server lacks a feature or a version of HTTP.
+        Some(501 | 505) => false,
+        // Proxies have statuses of their own: 499 for a request that was cut off, and Cloudflare's from 520 on.
+        Some(408 | 429 | 499..=599) => true,
+        _ => TRANSIENT_CODES.iter().any(|code| response.contains(&format!("<Code>{code}</Code>"))),
+    }
+}
+
+/// How long a server may be silent.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
+
+/// The end of an upload leaves the sockets' buffers unobserved. It gets the time that buffers of this size need at this
+/// number of bytes a second.
+const MAX_BUFFERED_BYTES: u64 = 8 << 20;
+const MIN_DRAIN_RATE: u64 = 16 << 10;
+
+/// An upload is handed over in parts of this size, so that the HTTP library takes it only as fast as the socket does.
+const PART_BYTES: usize = 256 << 10;
+
+/// The HTTP client below the crate `object_store`. It ends a transfer only if that makes no progress, and has the crate
+/// repeat every request whose connection is lost.
+///
+/// All our requests are safe to repeat. A conditional write may then fail because its first attempt has succeeded, which
+/// `client.rs` finds out by reading the object.
+#[derive(Debug)]
+pub(super) struct Connector;
+
+#[derive(Debug)]
+struct Transport(HttpClient);
+
+/// The body of a request. The HTTP library drops it once the socket has taken all of it, and that closes the channel.
+struct Outgoing {
+    bytes: Bytes,
+    _unsent: oneshot::Sender<()>,
+}
+
+impl AsRef<[u8]> for Outgoing {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl HttpConnector for Connector {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(Transport(ReqwestConnector::default().connect(options)?)))
+    }
+}
+
+#[tonic::async_trait]
+impl HttpService for Transport {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let is_download = request.method() == hyper::Method::GET && request.uri().query().is_none();
+        let response = self.send(request).await?.map(with_timeout);
+        if is_download && response.status().is_success() {
+            return Ok(response);
+        }
+        // The crate continues a download that breaks off, but no other response. So those are read here.
+        let (head, body) = response.into_parts();
+        Ok(HttpResponse::from_parts(head, body.bytes().await?.into()))
+    }
+}
+
+impl Transport {
+    /// Sends a request, and waits for the head of its response.
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let (head, mut body) = request.into_parts();
+        let n_bytes = body.content_length() as u64;
+        let mut sent = None;
+        if n_bytes > PART_BYTES as u64 {
+            let (sender, receiver) = oneshot::channel();
+            let bytes = body.collect().await?.to_bytes();
+            body = in_parts(&Bytes::from_owner(Outgoing { bytes, _unsent: sender }));
+            sent = Some(receiver);
+        }
+        let limit =
+            MAX_SILENCE + Duration::from_secs(n_bytes.min(MAX_BUFFERED_BYTES) / MIN_DRAIN_RATE);
+        let silence = async {
+            // Until then, Linux ends an upload that is stuck for 30 s, since the HTTP library sets TCP_USER_TIMEOUT.
+            if let Some(sent) = sent {
+                let _ = sent.await;
+            }
+            sleep(limit).await;
+        };
+        tokio::select! {
+            biased;
+            response = self.0.execute(HttpRequest::from_parts(head, body)) => response.map_err(as_repeatable),
+            () = silence => Err(no_response(limit)),
+        }
+    }
+}
+
+fn in_parts(bytes: &Bytes) -> HttpRequestBody {
+    PutPayload::from_iter(bytes.chunks(PART_BYTES).map(|part| bytes.slice_ref(part))).into()
+}
+
+/// A body that fails if its next bytes don't arrive in time.
+fn with_timeout(body: HttpResponseBody) -> HttpResponseBody {
+    let frames = stream::try_unfold(body, |mut body| async move {
+        match timeout(MAX_SILENCE, body.frame()).await {
+            Ok(Some(Ok(frame))) => Ok(Some((frame, body))),
+            Ok(Some(Err(error))) => Err(as_repeatable(error)),
+            Ok(None) => Ok(None),
+            Err(_) => Err(no_response(MAX_SILENCE)),
+        }
+    });
+    HttpResponseBody::new(StreamBody::new(frames))
+}
+
+/// Gives a lost connection the kind of error after which the crate repeats any request.
+fn as_repeatable(error: HttpError) -> HttpError {
+    match error.kind() {
+        HttpErrorKind::Interrupted | HttpErrorKind::Decode | HttpErrorKind::Unknown => {
+            HttpError::new(HttpErrorKind::Request, error)
+        }
+        _ => error,
+    }
+}
+
+/// The crate repeats no request after this kind of error, so a server that hangs is reported soon.
+fn no_response(limit: Duration) -> HttpError {
+    let cause = format!("there was no response within {} s", limit.as_secs());
+    HttpError::new_boxed(HttpErrorKind::Unknown, cause.into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -349,5 +531,27 @@ mod tests {
             <Error><Type>Sender</Type><Code>AccessDenied</Code></Error></ErrorResponse>";
         let reason = describe(&Error::Generic { store: "S3", source: response.into() }, &[]);
         assert!(reason.contains("trust policy") && !reason.contains("bucket"), "{reason}");
+    }
+
+    #[test]
+    fn an_outage_is_waited_out_and_a_mistake_is_not() {
+        let is_retried = |status: u16, code: &str| {
+            let body = format!("<Error><Code>{code}</Code></Error>");
+            let text = format!("Server returned non-2xx status code: {status} X: {body}");
+            let error = Error::Generic { store: "S3", source: text.into() };
+            Patience::default().pause_after(&error, Instant::now()).is_some()
+        };
+        for status in [408, 429, 499, 500, 503, 509, 520, 521, 522, 523, 524, 530] {
+            assert!(is_retried(status, "Any"), "{status}");
+        }
+        assert!(is_retried(400, "RequestTimeout") && is_retried(400, "Throttling"));
+        for (status, code) in [
+            (400, "ExpiredToken"),
+            (403, "RequestTimeTooSkewed"),
+            (404, "NoSuchBucket"),
+            (501, "NotImplemented"),
+        ] {
+            assert!(!is_retried(status, code), "{code}");
+        }
     }
 }

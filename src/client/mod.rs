@@ -31,41 +31,37 @@
 //! - Every wait has a deadline, except that for records that don't exist yet.
 
 mod address;
+mod admin;
 mod append;
-mod appender;
 mod attempt;
 mod backoff;
 mod backup;
-mod binding;
-mod bucket;
 mod calls;
-mod cluster;
 mod config;
 mod connection;
-mod cursors;
 mod dialer;
 mod error;
 mod frames;
-mod groups;
 pub(crate) mod http;
 pub(crate) mod identity_provider;
 pub(crate) mod kafka;
-mod logs;
-mod mixed_clusters;
 mod record_fingerprint;
 mod records;
-mod restore;
 pub(crate) mod schema_registry;
 mod servers;
 mod status;
 mod token;
-mod topic_producer;
-mod topics;
-mod transactions;
 mod wrong_port;
 
+pub use crate::records::TopicRecord;
+pub use crate::records::filter::{BadPattern, RecordFilter};
+pub use crate::records::partitioner::Partitioner;
+pub use crate::security::PasswordError;
 pub(crate) use address::authority;
-pub use appender::{Appender, PendingOffset};
+pub use append::{Appender, PendingOffset};
+pub use append::{
+    FailedPartition, PartitionAppended, TopicAppendError, TopicProducer, TopicProducerConfig,
+};
 pub(crate) use backup::CatalogVersion;
 pub use calls::Client;
 pub use config::{AppenderConfig, ClientConfig, RetryConfig};
@@ -75,12 +71,4 @@ pub use records::{Records, RecordsOptions};
 pub(crate) use servers::connect_directly;
 pub use status::LogStatus;
 pub use token::{BadToken, Token};
-pub use topic_producer::{
-    FailedPartition, PartitionAppended, TopicAppendError, TopicProducer, TopicProducerConfig,
-};
 pub(crate) use wrong_port::{EXPECTS_TLS, expects_tls};
-
-pub use crate::records::TopicRecord;
-pub use crate::records::filter::{BadPattern, RecordFilter};
-pub use crate::records::partitioner::Partitioner;
-pub use crate::security::PasswordError;

@@ -9,14 +9,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use hyper::Uri;
 use tokio::time::{Instant, timeout};
 
 use super::attempt::AttemptFailure;
 use super::connection::{Connection, LogCalls};
-use super::dialer::{Candidate, Dialer, cluster_of};
-use super::{ClientConfig, ClientError, authority, mixed_clusters};
+use super::dialer::{Candidate, Connected, Dialer, cluster_of};
+use super::{ClientConfig, ClientError, authority};
 use crate::locks::Mutex;
+use crate::net::ATTEMPT_DELAY;
 use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
 /// How often an active client refreshes its list of nodes.
@@ -88,7 +91,7 @@ impl Servers {
         match self.dialer.connect(&candidates, current.n_connections + 1).await {
             Ok(connected) => {
                 if current.n_connections == 0 {
-                    mixed_clusters::warn(&self.dialer, &self.listed, &connected).await;
+                    warn(&self.dialer, &self.listed, &connected).await;
                 }
                 let (connection, response) = connected;
                 self.record_discovery(&connection, response.unwrap_or_default());
@@ -216,6 +219,50 @@ fn uri(address: &str, config: &ClientConfig) -> Result<Uri, ClientError> {
     let scheme = if config.tls.is_some() { "https" } else { "http" };
     let uri = format!("{scheme}://{}", authority(address, config)?).parse();
     uri.map_err(|_| ClientError::BadAddress { address: address.to_owned() })
+}
+
+// Warns if the servers that the user has listed belong to different clusters. Which log gets the records would then
+// depend on which server responds first.
+
+/// Compares the other listed servers with the one in use. Waits only briefly, so that short-lived programs still warn;
+/// slower servers are compared in the background.
+pub(super) async fn warn(dialer: &Dialer, listed: &[Uri], (used, response): &Connected) {
+    let others: Vec<Uri> = listed.iter().filter(|uri| **uri != used.server).cloned().collect();
+    if others.is_empty() {
+        return;
+    }
+    let first = response.as_ref().and_then(cluster_of).map(|id| (used.server.clone(), id));
+    let _ = timeout(ATTEMPT_DELAY, tokio::spawn(compare(dialer.clone(), first, others))).await;
+}
+
+async fn compare(dialer: Dialer, mut first: Option<(Uri, u64)>, others: Vec<Uri>) {
+    let mut responses: FuturesUnordered<_> =
+        others.into_iter().map(|uri| probe(&dialer, uri)).collect();
+    while let Some(response) = responses.next().await {
+        let Some(other) = response else { continue };
+        let first = first.get_or_insert_with(|| other.clone());
+        if first.1 != other.1 {
+            tracing::warn!(
+                "the listed servers belong to different clusters: {}, but {}; list only the nodes of one cluster",
+                describe(first),
+                describe(&other)
+            );
+        }
+    }
+}
+
+async fn probe(dialer: &Dialer, uri: Uri) -> Option<(Uri, u64)> {
+    let server = Candidate { uri, is_listed: true, cluster: 0 };
+    let (_, response) = dialer.connect_to(&server, false, 0).await.ok()?;
+    Some((server.uri, cluster_of(&response?)?))
+}
+
+fn describe((server, cluster): &(Uri, u64)) -> String {
+    let server = server.authority().map_or("", |authority| authority.as_str());
+    match cluster {
+        0 => format!("{server} is standalone"),
+        _ => format!("{server} is in cluster {cluster:016x}"),
+    }
 }
 
 #[cfg(test)]

@@ -21,7 +21,6 @@ mod health;
 mod logs;
 mod member;
 mod node;
-mod peer_port;
 mod peers;
 mod peers_server;
 mod raft;

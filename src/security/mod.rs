@@ -41,7 +41,6 @@ mod text;
 pub mod tls;
 mod token;
 mod users;
-mod verdict_cache;
 mod warning_limit;
 
 pub(crate) use access_error::{AccessError, CredentialKind};

@@ -42,8 +42,7 @@ use super::request_login::begin_login;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn, TlsAcceptor};
 use crate::wire::coalesce::{Coalescer, TAG_LIST_BYTES};
-use crate::wire::preface_deadline::PrefaceDeadline;
-use crate::wire::read_deadline::ReadDeadline;
+use crate::wire::read_deadline::{PrefaceDeadline, ReadDeadline};
 use crate::wire::shared_write::SharedWrite;
 
 /// The HTTP/2 flow-control windows for a gRPC client: per stream and per connection.

@@ -3,20 +3,16 @@
 //! On a full disk nothing works that has to write there. Rejecting appends earlier leaves headroom for what frees
 //! space: retention, and operators. Inodes count as bytes do.
 
-mod temporary;
-mod usage;
-
-use std::fmt;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io, mem};
 
 use rustix::fs::statvfs;
 use thiserror::Error;
 
-pub(crate) use self::temporary::TemporaryBytes;
-pub(crate) use self::usage::Usage;
 use super::ServiceError;
+use crate::locks::{Mutex, MutexGuard};
 use crate::telemetry::DiskFigures;
 
 /// The used and the free space of a file system.
@@ -259,6 +255,66 @@ impl DiskCheck {
         }
         self.has_warned = measured.is_err();
         Some((measured.ok()?, Usage::of_inodes(&self.dir)))
+    }
+}
+
+/// The usage of one resource of a file system: its bytes, or its inodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Usage {
+    pub(crate) used: u64,
+    pub(crate) available: u64,
+}
+
+impl Usage {
+    /// The inodes of the file system that holds a directory. `None` if it can't be measured, or has no limit on them.
+    pub(crate) fn of_inodes(dir: &Path) -> Option<Usage> {
+        let stat = statvfs(dir).ok().filter(|stat| stat.f_files > 0)?;
+        Some(Usage { used: stat.f_files.saturating_sub(stat.f_ffree), available: stat.f_ffree })
+    }
+
+    pub(crate) const fn total(self) -> u64 {
+        self.used.saturating_add(self.available)
+    }
+
+    /// The used share in percent, rounded down.
+    pub(crate) fn percent(self) -> u8 {
+        let total = (u128::from(self.used) + u128::from(self.available)).max(1);
+        u8::try_from(u128::from(self.used) * 100 / total).unwrap_or(100)
+    }
+
+    fn ratio(self) -> f64 {
+        self.used as f64 / self.total().max(1) as f64
+    }
+}
+
+// The size of the temporary files of a pass and of a repair, which doesn't count towards the watermarks.
+//
+// Such a file is gone when its work ends. If it counted, it could take the disk above the high watermark for a moment,
+// and appends would then stay rejected until the disk fell below the low one.
+
+/// Shared by the writer of a file, which sets its size, and the measurement of the disk.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TemporaryBytes {
+    /// The size of all files. Locked before `own`.
+    total: Arc<Mutex<u64>>,
+    own: Arc<Mutex<u64>>,
+}
+
+impl TemporaryBytes {
+    /// A size that is set independently of this one, and adds to the same total.
+    pub(crate) fn for_another_file(&self) -> TemporaryBytes {
+        TemporaryBytes { total: Arc::clone(&self.total), own: Arc::default() }
+    }
+
+    pub(crate) fn set(&self, n_bytes: u64) {
+        let mut total = self.total.lock();
+        *total -= mem::replace(&mut *self.own.lock(), n_bytes);
+        *total += n_bytes;
+    }
+
+    /// The size of all files, which stays as it is until the guard is dropped.
+    fn lock(&self) -> MutexGuard<'_, u64> {
+        self.total.lock()
     }
 }
 

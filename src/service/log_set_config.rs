@@ -4,7 +4,7 @@ use crate::log::producers::DEFAULT_DEDUP_BYTES;
 use crate::log::{DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Release};
 use crate::service::{LocalLogConfig, Packing, Retention};
 
-/// The limits of a [`LocalLogSet`](crate::standalone::local_set::LocalLogSet).
+/// The limits of a server's logs, whether it is standalone or a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocalLogSetConfig {
     /// The limits of the appends that wait, for all logs together.

@@ -5,22 +5,17 @@
 //! `Logs` has all logs of a server, with their cursors, and a `LogHandle` is one of them. Both serve two backends:
 //! `standalone` and `cluster`.
 //!
-//! - `logs`, `retention`, `stats`: the calls about logs and cursors, retention and metrics
+//! - `logs`, `retention`, `stats`: the calls about logs, topics, cursors and groups; retention and metrics
 //! - `backend`, `log_copy`: what these need of a standalone server or of a node
 //! - `registry`: finds a log by its name, and rejects calls while the logs are being opened
 //! - `handle`, `search`, `times`: one log
 //! - `appends`: the queue of appends, and the decision about each
 //! - `read_permits`: limits concurrent reads, except while they wait for another machine
-//! - `expiry`: warns of records that arrive older than the retention
 //! - `packer`, `backlog`: compression and compaction, and the records that wait for them
 //! - `disk`: the watermarks for a full disk
 //! - `scrub`, `vitals`: verify the records on the disk in the background, and keep what was found
 //! - `bucket`, `cold_reads`: the backup in a bucket, eviction, and reads of evicted records
-//! - `cut`: one version of the catalog, for backups
-//! - `topics`, `restore`: the calls about all logs of a topic, and those that restore topics
-//! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
 //! - `transactions`: the transaction coordinator, with its timeouts
-//! - `access`: changes of the stored ACL rules and users, and whether this server's copy of them is current
 //! - `audit`: logs who has removed what
 //! - `rollback`: whether the previous release can still read the logs
 //! - `broker_state`: notifies when a node begins or ceases to lead
@@ -37,7 +32,6 @@
 //! - No async worker waits for a disk: writes have threads of their own, and reads run on the runtime's blocking
 //!   threads.
 
-mod access;
 pub(crate) mod appends;
 pub(crate) mod audit;
 mod backend;
@@ -45,14 +39,10 @@ mod backlog;
 pub(crate) mod blocking;
 mod broker_state;
 mod bucket;
-mod catalog_space;
 mod cold_reads;
-mod cut;
 pub(crate) mod disk;
 mod error;
-mod expiry;
 pub(crate) mod for_tests;
-mod groups;
 mod handle;
 pub(crate) mod kafka_settings;
 mod log_copy;
@@ -64,16 +54,14 @@ pub(crate) mod periodic;
 mod producer;
 pub(crate) mod read_permits;
 mod registry;
-mod restore;
 mod retention;
 mod rollback;
 mod schema_topic;
 mod schemas;
 mod scrub;
-mod search;
+pub(crate) mod search;
 mod stats;
 mod times;
-mod topics;
 pub(crate) mod transactions;
 mod types;
 pub(crate) mod vitals;
@@ -84,24 +72,24 @@ pub(crate) use crate::records::topic_rules::TopicRules;
 pub(crate) use crate::retention::Retention;
 pub(crate) use crate::retention::enforcer::{RetainedLog, timestamps_of_open};
 pub(crate) use crate::text::bucket_status::BucketStatus;
-pub(crate) use appends::append_span::AppendSpan;
 pub(crate) use appends::decision::{Append, Decision, Records};
+pub(crate) use appends::queue::AppendSpan;
 pub(crate) use appends::queue::LocalLogConfig;
 pub(crate) use appends::queue::{Queue, Ticket};
 pub(crate) use backend::{Backend, Limits, LogRef, LogTable, ServedLog};
 pub(crate) use backlog::Backlogs;
 pub(crate) use broker_state::{BrokerState, BrokerWatch};
 pub(crate) use bucket::evicted::{Attempt as ColdAttempt, Evicted};
+pub(crate) use bucket::operator::BucketTask;
 pub(crate) use bucket::operator::{fencing_problem, serve_bucket_request};
 pub(crate) use bucket::served::{BucketAction, BucketSettings, ServedBucket};
-pub(crate) use bucket::task::BucketTask;
 pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures};
 pub(crate) use disk::{DiskUse, DiskWatch, Watermarks};
 pub(crate) use error::{ErrorParts, ServiceError};
-pub(crate) use groups::GroupAccess;
 pub(crate) use handle::LogHandle;
 pub(crate) use log_copy::{LogCopy, LogWork, Reply};
 pub(crate) use log_set_config::LocalLogSetConfig;
+pub(crate) use logs::GroupAccess;
 pub(crate) use logs::Logs;
 pub(crate) use meter::observer;
 pub(crate) use meter::{AppendStats, Meter};

@@ -9,17 +9,17 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use self::baselines::BaselineKeeper;
-pub(super) use self::size_check::size_limit_status;
 use self::size_check::{LimitedLog, SizeCheck};
 use super::backend::LogTable;
 use super::bucket::retention::{WholeLog, seal_for_eviction};
-use super::catalog_space::SpaceWarning;
 use super::rollback::RollbackWarning;
-use crate::log::SegmentInfo;
+use crate::log::{Catalog, SegmentInfo};
 use crate::retention::enforcer::{KeepFrom, RetainedLog, RetentionEnforcer, TICK};
 use crate::retention::size::SizeRule;
 use crate::service::audit::{Actor, Event, Summary};
 use crate::service::{Background, Retention};
+
+pub(super) use self::size_check::size_limit_status;
 
 /// Starts the thread that removes old segments. `default` is for logs without settings of their own.
 pub(crate) fn start_retention(
@@ -104,4 +104,29 @@ pub(crate) fn start_retention(
         }
         summary.log_due(Instant::now());
     })
+}
+
+/// The warning comes at this share of the limit, and again only after the catalog has shrunk below the second one.
+const WARN_PERCENT: u64 = 80;
+const RESET_PERCENT: u64 = 75;
+
+/// Warns before the catalog is so full that it rejects new groups and cursors.
+#[derive(Debug, Default)]
+pub(super) struct SpaceWarning {
+    has_warned: bool,
+}
+
+impl SpaceWarning {
+    pub(super) fn check(&mut self, catalog: &Catalog) {
+        let (n_bytes, max_bytes) = catalog.usage_bytes();
+        let percent = 100 * n_bytes / max_bytes;
+        self.has_warned &= percent >= RESET_PERCENT;
+        if percent >= WARN_PERCENT && !self.has_warned {
+            self.has_warned = true;
+            tracing::warn!(
+                "the catalog is {percent} % full, and from 90 % on it rejects new groups and cursors: remove unused \
+                 ones with `proglog groups delete`, or set --group-retention"
+            );
+        }
+    }
 }

@@ -12,7 +12,6 @@ mod listing;
 mod pacer;
 mod pass;
 pub(crate) mod recheck;
-mod server_files;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::offsets_and_gaps;
-use super::restore::staged_sizes;
+use super::logs::staged_sizes;
 use super::transactions::coordinator::TransactionCoordinator;
 use crate::log::{Catalog, Cursor, GroupReader, LogEntry};
 use crate::telemetry::{

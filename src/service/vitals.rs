@@ -2,13 +2,9 @@
 //!
 //! - `waits`: how long clients' requests have been waiting
 //! - `scrub_state`, `finding`: the progress of the scrub, and the damage that is known
-//! - `advice`: what to do about that damage on a standalone server
 //! - `repairs`: a node's attempts to repair that damage
 //! - `producers`: the Kafka connections that have appended to each topic
-//! - `file_faults`: damage in other files than segments, such as the WAL
 
-mod advice;
-mod file_faults;
 mod finding;
 mod producers;
 mod repairs;

@@ -3,7 +3,6 @@
 //! A named log is opened at its first use, and the least recently used one is closed, so an idle log costs no thread
 //! and no file descriptor.
 
-mod catalog_ballast;
 mod direct;
 mod directory;
 mod served_catalog;

@@ -2,6 +2,6 @@
 //! all logs of a directory.
 
 mod local;
-mod local_set;
+pub(crate) mod local_set;
 
 pub use local_set::LocalLogSet;

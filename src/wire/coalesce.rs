@@ -27,7 +27,7 @@ use hyper::{HeaderMap, Request};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use self::frames::{Frames, Reader, TAG_NAME, Tag};
-use super::preface_deadline::PREFACE_BYTES;
+use super::read_deadline::PREFACE_BYTES;
 use crate::locks::Mutex;
 
 pub(crate) use self::frames::TAG_LIST_BYTES;

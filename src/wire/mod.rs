@@ -7,7 +7,6 @@ pub(crate) mod channel;
 pub(crate) mod coalesce;
 pub(crate) mod codec;
 pub(crate) mod kafka;
-pub(crate) mod preface_deadline;
 pub(crate) mod read_deadline;
 pub(crate) mod shared_write;
 pub(crate) mod status;

@@ -10,7 +10,7 @@ use crate::client::kafka::{Setting, SettingSource, Topic};
 use crate::log::{
     BatchCodec, DEFAULT_MAX_RECORD_BYTES, Definition, LogEntry, LogSettings, TimeRules,
 };
-use crate::service::kafka_settings::copied_settings::CopiedSettings;
+use crate::service::kafka_settings::topic_settings::CopiedSettings;
 use crate::text::words::exact_bytes;
 
 const POLICY: &str = "cleanup.policy";

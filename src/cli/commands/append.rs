@@ -6,18 +6,14 @@ mod batch;
 mod batch_error;
 mod decoding;
 mod directory;
-mod environment;
 mod inputs;
 mod log_notes;
 mod long_lines;
-mod parallel;
-mod pipe_input;
 mod pipe_state;
 mod pipeline;
 mod placement;
 mod record_fault;
 mod rotating_sink;
-mod rotation_args;
 #[cfg(feature = "program")]
 mod schema_check;
 #[cfg(feature = "program")]
@@ -25,11 +21,12 @@ mod server;
 mod sink;
 mod tally;
 mod unused_flags;
-mod writer_wait;
 
 use std::io::{ErrorKind, Write};
 
-pub(crate) use self::args::AppendArgs;
+use clap::ArgMatches;
+use clap::parser::ValueSource;
+
 use self::inputs::Input;
 use self::tally::Tally;
 use crate::cli::reporting::context::Context;
@@ -38,6 +35,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
 use crate::cli::system::log_dir;
 use crate::cli::system::log_files::LogFiles;
+
+pub(crate) use self::args::AppendArgs;
 
 /// Appends all inputs and prints a summary.
 pub(crate) fn run(
@@ -58,7 +57,7 @@ pub(crate) fn run(
     let own = (has_file && args.server.server.is_none()).then(|| LogFiles::of(&[&context.dir]));
     inputs.iter().try_for_each(|input| input.check_is_no_output(own.as_ref(), prints_offsets))?;
 
-    let from_environment = environment::note(&args.from_environment);
+    let from_environment = note(&args.from_environment);
     let ended = match args.server.server.clone() {
         #[cfg(feature = "program")]
         Some(address) => server::append(&address, args, inputs, context, out),
@@ -88,4 +87,30 @@ fn summarize(tally: &Tally, context: &Context, out: &mut impl Write) -> Result<(
         Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(tally.not_printed(&error)),
         _ => Ok(()),
     }
+}
+
+/// Flags that change the records, by their ids in clap, and their names in the note.
+const SHAPING: [(&str, &str); 4] = [
+    ("key", "--key (PROGLOG_KEY)"),
+    ("header", "--header (PROGLOG_HEADER)"),
+    ("format", "--format (PROGLOG_FORMAT)"),
+    ("delimiter", "--delimiter (PROGLOG_DELIMITER)"),
+];
+
+/// Flags about records that the environment sets, perhaps without the user's knowledge: in the shell's profile, or in a
+/// file of a service manager. A note names them.
+impl AppendArgs {
+    /// Remembers which of these flags have their value from the environment.
+    pub(crate) fn note_environment(&mut self, matches: &ArgMatches) {
+        let Some((_, matches)) = matches.subcommand() else { return };
+        let is_set = |id: &str| matches.value_source(id) == Some(ValueSource::EnvVariable);
+        let set = SHAPING.iter().filter(|(id, _)| is_set(id));
+        self.from_environment = set.map(|(_, flag)| *flag).collect();
+    }
+}
+
+/// The note that names the flags, if there are any.
+fn note(flags: &[&str]) -> Option<String> {
+    let flags = flags.join(", ");
+    (!flags.is_empty()).then(|| format!("the environment sets {flags}"))
 }

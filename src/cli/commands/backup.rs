@@ -1,18 +1,16 @@
 //! `proglog backup`: copies logs with their settings and cursors into a standalone directory, incrementally.
 
 mod age_watch;
-mod destination;
 #[cfg(feature = "program")]
 mod kafka;
 #[cfg(feature = "program")]
-mod kafka_summary;
-#[cfg(feature = "program")]
 mod metrics_port;
-mod report;
 mod run;
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{self, Component, Path, PathBuf};
 
 use clap::Args;
 use rustix::fs::Mode;
@@ -32,11 +30,13 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::suggestions::PlaceFlags;
+use crate::cli::system::log_dir::is_log;
 use crate::cli::system::rescue;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::error::StableCode;
-use crate::log::{CatalogReader, LogChoice, LogName, copies::backup};
+use crate::log::copies::backup;
+use crate::log::{CatalogReader, LogChoice, LogName, LogReader};
 
 const DETAILS: &str = "\
 DEST becomes an ordinary directory with all logs, or only the log that --log names. The next run
@@ -174,19 +174,19 @@ pub(crate) fn run(
 
     let mut reads_directory = false;
     let mut back_up = || {
-        destination::check_local(&args.destination)?;
+        check_local(&args.destination)?;
         let path = &home::directory(&args.destination);
         #[cfg(feature = "program")]
         if let Some(kafka) = args.kafka.to_run(args.follow, args.server.retry_for)? {
-            destination::check_outside_servers(path)?;
+            check_outside_servers(path)?;
             return kafka.copy_to(path, &options, run, out);
         }
 
         if args.server.server.is_some() {
-            destination::check_outside_servers(path)?;
+            check_outside_servers(path)?;
         } else {
             check_node(&context.root, context, args.prune)?;
-            destination::check_apart(&context.root, path)?;
+            check_apart(&context.root, path)?;
             reads_directory = true;
         }
 
@@ -245,8 +245,8 @@ pub(super) fn restore(
     let of_source = Context { place: PlaceFlags::directory(from), ..context.clone() };
     let run = &Run::new(&of_source, Stop::watch()?);
     let path = &context.root;
-    destination::check_local(from)?;
-    destination::check_apart(from, path)?;
+    check_local(from)?;
+    check_apart(from, path)?;
     prepare_restore(path)?;
     check_node(from, context, false)?;
     let source = &open()?;
@@ -260,7 +260,7 @@ pub(super) fn restore(
 
 /// Checks that a directory is new or empty, or holds an unfinished copy. What is restored will be private.
 pub(super) fn prepare_restore(path: &Path) -> Result<(), Failure> {
-    destination::check_local(path)?;
+    check_local(path)?;
     make_files_private();
     if backup::has_files(path) && !backup::is_incomplete(path) {
         let message = format!("{} isn't empty, so nothing was restored", quoted(path.as_os_str()));
@@ -291,4 +291,100 @@ fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<(), Failure
          Back up the cluster with --server to get them",
     );
     Ok(())
+}
+
+/// Rejects a URL, and a remote of rclone or scp, which would become a folder on the local disk.
+fn check_local(path: &Path) -> Result<(), Failure> {
+    if !is_remote(path) {
+        return Ok(());
+    }
+    let message = format!("{} is a URL or a remote, not a directory", quoted(path.as_os_str()));
+    Err(Failure::usage(message).hint(
+        "use a local or mounted directory; for an S3 bucket, use `proglog serve --bucket`. \
+         If you mean a local directory of this name, put ./ before it",
+    ))
+}
+
+/// Whether the first component has a colon, other than in a time of day such as `backup-18:30`.
+fn is_remote(path: &Path) -> bool {
+    let bytes = path.as_os_str().as_bytes();
+    let first = bytes.split(|byte| *byte == b'/').next().unwrap_or_default();
+    let Some(colon) = first.iter().position(|byte| *byte == b':') else {
+        return first.starts_with(br"\\");
+    };
+    let n_before = first[..colon].iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
+    let n_after = first[colon + 1..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+    n_before < 2 || n_after != 2
+}
+
+/// Rejects a destination that is its source, or lies in it.
+fn check_apart(source: &Path, destination: &Path) -> Result<(), Failure> {
+    // Compare device and inode numbers rather than paths, so that a bind mount of the source is recognized, too.
+    let identify = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+    let Some(source) = identify(source) else { return Ok(()) };
+    if !resolve(destination).ancestors().any(|dir| identify(dir) == Some(source)) {
+        return Ok(());
+    }
+    let message = format!("{} is the source, or lies in it", quoted(destination.as_os_str()));
+    Err(Failure::usage(message).hint("name a directory outside of the source"))
+}
+
+/// Rejects a destination inside the directory of any running server or of a cluster node. A server doesn't tell clients
+/// where its directory is, so this examines each parent of the destination instead.
+fn check_outside_servers(destination: &Path) -> Result<(), Failure> {
+    let has_writer = |dir| LogReader::open(dir).is_ok_and(|log| log.has_writer());
+    let is_node = |dir| CatalogReader::open(dir).is_ok_and(|logs| logs.check_standalone().is_err());
+    let resolved = resolve(destination);
+    let mut above = resolved.ancestors().skip(1);
+    let Some(dir) = above.find(|dir| is_log(dir) && (has_writer(dir) || is_node(dir))) else {
+        return Ok(());
+    };
+    let message = format!(
+        "{} lies in {}, the directory of a server",
+        quoted(destination.as_os_str()),
+        quoted(dir.as_os_str())
+    );
+    Err(Failure::usage(message).hint("name a DEST outside of the server's directory"))
+}
+
+/// Returns the absolute path without symbolic links and `..`. This also works if the last components don't exist yet.
+fn resolve(path: &Path) -> PathBuf {
+    let mut resolved = PathBuf::new();
+    for component in path::absolute(path).unwrap_or_default().components() {
+        if component == Component::ParentDir {
+            resolved.pop();
+        } else {
+            resolved.push(component);
+            resolved = resolved.canonicalize().unwrap_or(resolved);
+        }
+    }
+    resolved
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remote_is_told_from_a_directory() {
+        for remote in [
+            "s3://bucket/a",
+            "file:///backup",
+            "s3:bucket",
+            "b2:2026",
+            ":s3:bucket",
+            "me@nas:backup",
+            "10.0.0.12:/backup",
+            "10.0.0.12:8400",
+            "[::1]:backup",
+            r"\\nas\backup",
+        ] {
+            assert!(is_remote(Path::new(remote)), "{remote}");
+        }
+        for local in
+            ["backup", "./s3:bucket", "/mnt/a:b", "a/b:c", "backup-2026-12-26T18:04:07+00:00"]
+        {
+            assert!(!is_remote(Path::new(local)), "{local}");
+        }
+    }
 }

@@ -3,7 +3,6 @@
 
 mod append;
 mod floor;
-mod histogram;
 mod read;
 mod report;
 mod scratch_dir;
@@ -20,7 +19,7 @@ use self::append::AppendBenchArgs;
 use self::read::ReadBenchArgs;
 use self::report::BenchReport;
 #[cfg(feature = "program")]
-use self::server::target::{ServerBench, Service};
+use self::server::caller::{ServerBench, Service};
 use self::workload::StopFlag;
 use crate::cli::parsing::log_target::LogTarget;
 use crate::cli::reporting::context::Context;

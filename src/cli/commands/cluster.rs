@@ -1,29 +1,30 @@
 //! `proglog cluster`: shows the status of a Raft cluster, and changes its membership.
 
 mod forget;
-mod health;
 pub(super) mod hints;
 pub(super) mod init;
 mod recover;
-mod salvage;
-mod versions;
 
 use std::io::{self, Write};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use self::health::Reports;
 use self::init::InitArgs;
 use self::recover::RecoverArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::{grouped, print_json, print_result};
+use crate::cli::reporting::topic_notes::describe_restore;
 use crate::cluster::parse_name;
 use crate::service::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
 use crate::text::rollback_status::RollbackStatus;
+use crate::text::scrub_status::ScrubStatus;
+use crate::text::time::now_us;
+use crate::wire::v1::{GetHealthResponse, ServerHealth};
 
 /// Where a server listens by default.
 const DEFAULT_SERVER: &str = "localhost:8400";
@@ -202,7 +203,7 @@ fn to_json(cluster: &ClusterInfo, reports: &Reports, rollback: Option<&RollbackS
         "servers": cluster.servers.iter().map(server).collect::<Vec<_>>(),
         "problems": cluster.problems,
         "notes": reports.notes(cluster),
-        "nodes_to_upgrade": versions::older_nodes(cluster),
+        "nodes_to_upgrade": older_nodes(cluster),
         "rollback": rollback,
     })
 }
@@ -249,7 +250,7 @@ fn print(
     });
     let problems = cluster.problems.iter().cloned().chain(of_servers);
     let notes = reports.notes(cluster).into_iter().map(|note| format!("note: {note}"));
-    let problems: Vec<String> = problems.chain(versions::advice(cluster)).chain(notes).collect();
+    let problems: Vec<String> = problems.chain(advice(cluster)).chain(notes).collect();
     if !problems.is_empty() {
         writeln!(out)?;
     }
@@ -276,6 +277,148 @@ fn heard(silence: Option<Duration>) -> String {
         None => "never".to_owned(),
         Some(silence) if silence < Duration::from_secs(3) => "now".to_owned(),
         Some(silence) => format!("{} s ago", silence.as_secs()),
+    }
+}
+
+// Finds the nodes that run an older version than another one. That is normal during a rolling upgrade, so it doesn't
+// count as a problem for `--check`.
+
+/// The names of the nodes to upgrade. One whose version is unknown isn't among them.
+fn older_nodes(cluster: &ClusterInfo) -> Vec<&str> {
+    let newest = newest(cluster).and_then(rank);
+    let is_older = |server: &&ServerInfo| rank(server).is_some_and(|rank| Some(rank) < newest);
+    cluster.servers.iter().filter(is_older).map(|server| server.name.as_str()).collect()
+}
+
+fn advice(cluster: &ClusterInfo) -> Option<String> {
+    let names = Some(older_nodes(cluster).join(", ")).filter(|names| !names.is_empty())?;
+    let newest = &newest(cluster)?.version;
+    Some(format!("the nodes run different versions: upgrade {names} to {newest}"))
+}
+
+fn newest(cluster: &ClusterInfo) -> Option<&ServerInfo> {
+    cluster.servers.iter().max_by_key(|server| rank(server))
+}
+
+/// Orders versions by their numbers, and a release after its pre-releases.
+fn rank(server: &ServerInfo) -> Option<(Vec<u64>, bool)> {
+    let numbers = server.version.split(['-', '+']).next()?;
+    let numbers = numbers.split('.').map(|number| number.parse().ok()).collect::<Option<_>>()?;
+    Some((numbers, !server.version.contains('-')))
+}
+
+// What the nodes report about their scrubs, repairs, certificates, safeguards and votes.
+
+/// How long before its expiry a certificate gets a note. cert-manager and Let's Encrypt usually renew 30 days before.
+const EXPIRY_NOTICE_SECONDS: i64 = 28 * 86_400;
+
+#[derive(Debug, Default)]
+struct Reports(GetHealthResponse);
+
+impl Reports {
+    fn of(&self, server: &ServerInfo) -> Option<&ServerHealth> {
+        self.0.nodes.iter().find(|report| report.node_id == server.id)
+    }
+
+    fn scrub(&self, server: &ServerInfo) -> Option<ScrubStatus> {
+        self.of(server).map(Into::into)
+    }
+
+    /// How long ago the node's last full pass ended, for the table.
+    fn scrubbed(&self, server: &ServerInfo) -> Option<String> {
+        let report = self.of(server)?;
+        let age_seconds =
+            report.scrub_completed_us.map(|time| now_us().saturating_sub(time) / 1_000_000);
+        Some(match age_seconds {
+            _ if report.scrub_interval_seconds.is_none() => "off".to_owned(),
+            None => "never".to_owned(),
+            Some(seconds @ ..60) => format!("{seconds} s ago"),
+            Some(seconds @ ..3600) => format!("{} min ago", seconds / 60),
+            Some(seconds @ ..86_400) => format!("{} h ago", seconds / 3600),
+            Some(seconds) => format!("{} d ago", seconds / 86_400),
+        })
+    }
+
+    /// What the operator should know, although it doesn't count as a problem for `--check`.
+    fn notes(&self, cluster: &ClusterInfo) -> Vec<String> {
+        let repairs = cluster.servers.iter().filter_map(|server| self.note_of_repairs(server));
+        let restores = self.0.restores.iter().map(describe_restore);
+        let expiries = cluster.servers.iter().flat_map(|server| self.notes_of_expiry(server));
+        let safeguards = self.notes_of_safeguards(cluster);
+        let learners = self.notes_of_learners(cluster);
+        repairs.chain(expiries).chain(learners).chain(safeguards).chain(restores).collect()
+    }
+
+    /// Names the learners that stay without a vote until somebody promotes them, as the nodes of a restored cluster do.
+    fn notes_of_learners(&self, cluster: &ClusterInfo) -> Vec<String> {
+        let note = |server: &ServerInfo| {
+            let name = &server.name;
+            let stays =
+                server.role == ServerRole::Learner && self.of(server)?.wants_vote == Some(false);
+            // A node that has lost its disk is listed twice, until it replaces the voter of its name.
+            let is_back =
+                cluster.servers.iter().any(|other| other.name == *name && other.id != server.id);
+            let command = if is_back { "replace" } else { "add" };
+            stays.then(|| {
+                format!(
+                    "{name} is a learner, and nothing will promote it: \
+                     to make it a voter, run `proglog cluster {command} {name}`"
+                )
+            })
+        };
+        cluster.servers.iter().filter_map(note).collect()
+    }
+
+    fn notes_of_expiry(&self, server: &ServerInfo) -> Vec<String> {
+        let Some(report) = self.of(server) else { return Vec::new() };
+        let now = Timestamp::now().as_second();
+        let note = |flag: &str, expiry_seconds: Option<i64>| {
+            let expiry = Timestamp::from_second(expiry_seconds?).ok()?;
+            let expires = match expiry.as_second() - now {
+                ..0 => "expired",
+                0..EXPIRY_NOTICE_SECONDS => "expires",
+                _ => return None,
+            };
+            Some(format!(
+                "a certificate in the {flag} of {} {expires} at {expiry}: renew it, and check the intermediate certificates, too",
+                server.name
+            ))
+        };
+        let for_clients = note("--tls-cert", report.tls_cert_expiry_seconds);
+        let for_peers = note("--peer-tls-cert", report.peer_tls_cert_expiry_seconds);
+        for_clients.into_iter().chain(for_peers).collect()
+    }
+
+    fn note_of_repairs(&self, server: &ServerInfo) -> Option<String> {
+        let segments = match self.of(server)?.n_repaired_segments {
+            0 => return None,
+            1 => "1 damaged segment".to_owned(),
+            count => format!("{count} damaged segments"),
+        };
+        Some(format!(
+            "{} has repaired {segments} since its start: check its disk, which may be failing",
+            server.name
+        ))
+    }
+
+    /// Names each node that lacks a safeguard which another one has, or the schema registry, which protects its topic.
+    /// That is normal while they are turned on node by node.
+    fn notes_of_safeguards(&self, cluster: &ClusterInfo) -> Vec<String> {
+        let note = |server: &ServerInfo| {
+            let own = self.of(server)?;
+            let lacks = |has: fn(&ServerHealth) -> bool| !has(own) && self.0.nodes.iter().any(has);
+            let lacking = [
+                lacks(|node| node.has_tls).then_some("TLS"),
+                lacks(|node| node.has_logins).then_some("logins"),
+                lacks(|node| node.has_acl).then_some("an ACL"),
+                lacks(|node| node.has_registry).then_some("--registry"),
+            ];
+            let lacking = Vec::from_iter(lacking.into_iter().flatten()).join(" and without ");
+            (!lacking.is_empty()).then(|| {
+                format!("{} serves clients without {lacking}, unlike other nodes: give all the same flags", server.name)
+            })
+        };
+        cluster.servers.iter().filter_map(note).collect()
     }
 }
 
@@ -342,5 +485,25 @@ log-b: slow
 the nodes run different versions: upgrade log-b to 0.1.10
 ";
         assert_eq!(String::from_utf8(out).expect("text"), expected);
+    }
+
+    #[test]
+    fn versions_are_compared_by_their_numbers() {
+        for (versions, older) in [
+            (["0.1.2", "0.1.2", ""], ""),
+            (["0.1.9", "0.1.10", "0.1.2"], "ac"),
+            (["0.2.0-rc.1", "0.2.0", "0.1.2"], "ac"),
+            (["", "0.1.2", "0.2.0-rc.1"], "b"),
+        ] {
+            let server = |(name, version): (&str, &str)| ServerInfo {
+                name: name.to_owned(),
+                version: version.to_owned(),
+                ..ServerInfo::default()
+            };
+            let servers = ["a", "b", "c"].into_iter().zip(versions).map(server).collect();
+            let cluster = ClusterInfo { servers, ..ClusterInfo::default() };
+            assert_eq!(older_nodes(&cluster).concat(), older, "{versions:?}");
+            assert_eq!(advice(&cluster).is_some(), !older.is_empty());
+        }
     }
 }

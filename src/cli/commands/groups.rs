@@ -1,25 +1,28 @@
 //! `proglog groups`: lists, describes, resets and deletes consumer groups, in a directory or on a server.
 
-mod args;
-mod report;
-
 use std::cmp::Reverse;
-use std::io::Write;
+use std::io::{self, Write};
 
+use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 
-pub(crate) use self::args::GroupsArgs;
-use self::args::{GroupOrder, GroupsCommand, ResetArgs};
 use crate::cli::parsing::local_time;
+use crate::cli::parsing::name_pattern::NamePattern;
+use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json};
+use crate::cli::reporting::output::{counted, print_json, print_table};
 use crate::cli::reporting::place::Placed;
 use crate::cli::reporting::suggestions::fill_name;
 use crate::cli::target::Target;
-use crate::log::{GroupReset, PartitionReset, ResetOptions, ResetTo};
-use crate::text::group_json::ResetDocument;
+use crate::log::{
+    GroupChange, GroupMember, GroupPartition, GroupReset, GroupStatus, GroupSummary, LogName,
+    Offset, PartitionReset, ResetOptions, ResetTo,
+};
+use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::reset_to::reset_to;
 
 /// Does what the subcommand says, and prints the groups that it is about.
 pub(crate) fn run(
@@ -39,11 +42,9 @@ pub(crate) fn run(
                 GroupOrder::Members => groups.sort_by_key(|group| Reverse(group.n_members)),
                 GroupOrder::Lag => groups.sort_by_cached_key(|group| Reverse(group.lag())),
             }
-            report::list(groups, context, out)?;
+            list(groups, context, out)?;
         }
-        GroupsCommand::Describe { name, .. } => {
-            report::describe(target.group(&name)?, context, out)?
-        }
+        GroupsCommand::Describe { name, .. } => describe(target.group(&name)?, context, out)?,
         GroupsCommand::Reset(args) => reset(&target, &args, context, out)?,
         GroupsCommand::Delete { name, topic: Some(topic), force, .. } => {
             let deleted = target.delete_group_offsets(&name, &topic, force);
@@ -91,7 +92,7 @@ fn reset(
         let document = ResetDocument::of(name, topic.as_str(), options.dry_run, &reset);
         print_json(out, &Placed { document, place })?;
     } else {
-        report::reset(&reset, out)?;
+        print_reset(&reset, out)?;
     }
 
     note_limits(&reset, *to, context);
@@ -143,4 +144,237 @@ fn warn_of_shift(failure: Failure, options: ResetOptions) -> Failure {
 fn advise(failure: Failure, group: &str) -> Failure {
     let hint = failure.hint.as_ref().map(|hint| fill_name(hint, group));
     Failure { hint, ..failure }
+}
+
+// The subcommands, flags and help of `groups`.
+
+const DETAILS: &str = "\
+A consumer group of Kafka's clients shares out the partitions of its topics, and commits an offset in
+each. Its lag is the number of records that it has yet to read. Stop a group's consumers before you
+reset or delete it.
+
+Examples:
+  proglog groups list --server localhost:8400
+  proglog groups list 'mail*' --sort lag
+  proglog groups describe mailer
+  proglog groups reset mailer --topic orders --to @2h      shows what it would do
+  proglog groups reset mailer --topic orders --to start --yes
+  proglog groups reset mailer --topic orders --partition 2 --to +1 --yes
+  proglog groups delete mailer --topic orders --yes
+  proglog groups delete mailer --yes";
+
+const TARGETS: &str = "\
+Values of --to:
+  start, earliest   the first record still kept
+  end, latest       after the newest record
+  @TIME             the first record from that time on, as for `read --offset`
+  N                 offset N
+  +N, -N            N offsets after or before the committed one, in each partition that has one
+
+An offset outside a partition is replaced by its start or its end. Quote a time that has a space
+together with its @, as in --to '@2026-12-28 09:00'.";
+
+/// List, describe, reset and delete consumer groups
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct GroupsArgs {
+    #[command(subcommand)]
+    command: GroupsCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum GroupsCommand {
+    /// Show groups with their lag
+    List {
+        /// Only groups whose name contains this; with * or ?, those whose whole name matches
+        #[arg(value_parser = NamePattern::parse)]
+        pattern: Option<NamePattern>,
+
+        /// The order of the groups; numbers are sorted from the largest down
+        #[arg(long, value_enum, value_name = "COLUMN", default_value = "name")]
+        sort: GroupOrder,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Show a group's members, and its lag in each partition
+    Describe {
+        /// The name of the group
+        #[arg(value_parser = GroupChange::parse_name)]
+        name: String,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Show how a group would move in a topic; do it with --yes
+    #[command(after_long_help = TARGETS)]
+    Reset(ResetArgs),
+    /// Delete a group's offsets, in all topics or in one
+    Delete {
+        /// The name of the group
+        #[arg(value_parser = GroupChange::parse_name)]
+        name: String,
+
+        /// Delete only its offsets in this topic; its members may go on consuming others
+        #[arg(short, long, value_name = "NAME")]
+        topic: Option<LogName>,
+
+        /// Confirm that its offsets are removed for good
+        #[arg(short, long)]
+        yes: bool,
+
+        /// Remove its members too, for consumers that are gone for good
+        #[arg(long)]
+        force: bool,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+}
+
+#[derive(ValueEnum, Clone, Copy, Debug)]
+enum GroupOrder {
+    Name,
+    Members,
+    Lag,
+}
+
+#[derive(Args, Clone, Debug)]
+struct ResetArgs {
+    /// The name of the group; a new one is created
+    #[arg(value_parser = GroupChange::parse_name)]
+    name: String,
+
+    /// The topic in which it moves
+    #[arg(short, long, value_name = "NAME")]
+    topic: LogName,
+
+    /// The only partition in which it moves [default: all]
+    #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
+    partition: Option<u32>,
+
+    /// Where it continues; also earliest or latest
+    #[arg(long, value_name = "start|end|@TIME|N|+N|-N", allow_negative_numbers = true, value_parser = position)]
+    to: (ResetTo, Option<OffsetSpec>),
+
+    /// Move the offsets
+    #[arg(short, long)]
+    yes: bool,
+
+    /// Remove its members too, for consumers that are gone for good
+    #[arg(long)]
+    force: bool,
+
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+fn position(text: &str) -> Result<(ResetTo, Option<OffsetSpec>), String> {
+    let spec = local_time::offset_spec(text);
+    Ok((reset_to(&spec, text)?, spec.ok()))
+}
+
+impl GroupsArgs {
+    pub(crate) const fn server_mut(&mut self) -> &mut ServerArgs {
+        let (GroupsCommand::List { server, .. }
+        | GroupsCommand::Describe { server, .. }
+        | GroupsCommand::Reset(ResetArgs { server, .. })
+        | GroupsCommand::Delete { server, .. }) = &mut self.command;
+        server
+    }
+}
+
+// Prints consumer groups as tables, or as the JSON objects of HTTP.
+
+/// Stands in a table for a value that is missing.
+const NONE: &str = "-";
+
+fn list(groups: Vec<GroupSummary>, context: &Context, out: &mut impl Write) -> io::Result<()> {
+    if context.is_json() {
+        return groups.into_iter().try_for_each(|group| print_json(out, &ListedGroup::from(group)));
+    }
+    let row = |group: &GroupSummary| {
+        let topics = Vec::from_iter(group.topics.iter().map(|topic| &*topic.topic));
+        [
+            group.name.clone(),
+            group.state().to_owned(),
+            group.n_members.to_string(),
+            group.lag().to_string(),
+            topics.join(","),
+            problem(group.problem.as_deref(), group.is_behind_retention()),
+        ]
+    };
+    let headings = ["NAME", "STATE", " MEMBERS", " LAG", "TOPICS", "PROBLEM"];
+    print_table(out, headings, groups.iter().map(row))
+}
+
+fn describe(group: GroupStatus, context: &Context, out: &mut impl Write) -> io::Result<()> {
+    if context.is_json() {
+        return print_json(out, &GroupDocument::from(group));
+    }
+    list(vec![group.summary], context, out)?;
+    if !group.members.is_empty() {
+        writeln!(out)?;
+        let headings = ["MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT", "PROTOCOL"];
+        print_table(out, headings, group.members.into_iter().map(member_row))?;
+    }
+    writeln!(out)?;
+    let headings =
+        ["TOPIC", " PARTITION", " OFFSET", " LOWEST", " NEXT", " LAG", "MEMBER", "PROBLEM"];
+    print_table(out, headings, group.partitions.iter().map(partition_row))
+}
+
+fn print_reset(reset: &GroupReset, out: &mut impl Write) -> io::Result<()> {
+    let rows = reset.partitions.iter().map(|moved| {
+        let partition = moved.partition.to_string();
+        [partition, offset(moved.previous), moved.offset.to_string(), moved.lag.to_string()]
+    });
+    print_table(out, [" PARTITION", " FROM", " TO", " LAG"], rows)
+}
+
+fn member_row(member: GroupMember) -> [String; 6] {
+    let assigned = member.assignment.iter().map(|(topic, numbers)| {
+        format!("{topic}:{}", Vec::from_iter(numbers.iter().map(u32::to_string)).join(","))
+    });
+    let assignment = Vec::from_iter(assigned).join(" ");
+    let instance = member.instance.unwrap_or_else(|| NONE.to_owned());
+    [
+        member.id,
+        instance,
+        member.client_id,
+        member.host,
+        assignment,
+        member.protocol.name().to_owned(),
+    ]
+}
+
+fn partition_row(partition: &GroupPartition) -> [String; 8] {
+    let if_known = |number: u64| offset(partition.problem.is_none().then_some(Offset(number)));
+    [
+        partition.topic.clone(),
+        partition.partition.to_string(),
+        offset(partition.offset),
+        if_known(partition.lowest.0),
+        if_known(partition.next.0),
+        if_known(partition.lag()),
+        partition.member.clone().unwrap_or_else(|| NONE.to_owned()),
+        problem(partition.problem.as_deref(), partition.is_behind_retention()),
+    ]
+}
+
+fn offset(offset: Option<Offset>) -> String {
+    offset.map_or(NONE.to_owned(), |offset| offset.to_string())
+}
+
+fn problem(unreadable: Option<&str>, is_behind_retention: bool) -> String {
+    let removed = is_behind_retention.then_some("records were removed unread");
+    Vec::from_iter(unreadable.into_iter().chain(removed)).join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn one_problem_does_not_hide_the_other() {
+        assert_eq!(super::problem(Some("a hole"), true), "a hole; records were removed unread");
+    }
 }

@@ -1,24 +1,25 @@
 //! `proglog logs`: lists, creates, configures and deletes named logs, in a directory or on a server.
 
-mod args;
 pub(super) mod forecast;
-mod report;
 
-use std::io::Write;
+use std::io::{self, Write};
 
-use serde_json::json;
+use clap::{ArgMatches, Args, Subcommand};
+use serde_json::{Value, json};
 
-pub(crate) use self::args::LogsArgs;
-use self::args::LogsCommand;
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::parsing::settings_args::SettingsArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::print_result;
+use crate::cli::reporting::log_rows::log_row;
+use crate::cli::reporting::output::{print_json, print_result, print_table};
 use crate::cli::reporting::topic_notes::{note_holes, several_partitions};
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
 use crate::error::StableCode;
-use crate::log::{LogChoice, LogEntry, LogName, SettingsChange};
+use crate::log::{LogChoice, LogEntry, LogName, LogSummary, SettingsChange};
+use crate::text::catalog_json::ListedLog;
 
 /// Does what the subcommand says, and prints the logs that it is about.
 pub(crate) fn run(
@@ -50,7 +51,7 @@ pub(crate) fn run(
             {
                 return Err(log_dir::failure(root).into());
             }
-            report::print(&logs, context, out)?;
+            print(&logs, context, out)?;
             note_holes(logs.iter().map(|log| &log.name), context);
         }
         LogsCommand::Create { name, settings, max_logs, .. } => {
@@ -59,7 +60,7 @@ pub(crate) fn run(
             let inherited = others.first().map(|log| log.settings).unwrap_or_default();
             let log = target.create_log(name, inherited.changed(settings.change()), *max_logs)?;
             let sentence = format!("created log {name}");
-            print_result(out, context.output, &sentence, &report::document(&log))?;
+            print_result(out, context.output, &sentence, &document(&log))?;
             note_holes(others.iter().map(|log| &log.name).chain([name]), context);
         }
         LogsCommand::Set { name, settings, dry_run: true, .. } => {
@@ -104,9 +105,9 @@ fn set(
 
     if context.is_json() {
         // Scripts expect one object.
-        forecast::print_with(&forecast, report::document(&logs[0]), out)?;
+        forecast::print_with(&forecast, document(&logs[0]), out)?;
     } else {
-        report::print(&logs, context, out)?;
+        print(&logs, context, out)?;
         forecast::note(&forecast, context);
         let has_limits =
             logs.iter().any(|it| !it.settings.compact && it.settings.retention_limits().is_some());
@@ -153,4 +154,129 @@ fn delete(
         note_holes(others.iter().map(|log| &log.name), context);
     }
     Ok(())
+}
+
+// The subcommands, flags and help of `logs`.
+
+const DETAILS: &str = "\
+A directory, and a server, has a default log and any number of named ones. Other commands choose one
+with --log. A name has 1 to 249 of A-Z a-z 0-9 . _ -. While a server has the directory, use --server.
+
+NAME~0, NAME~1 and so on are the partitions of the topic NAME. `set NAME` changes them all; `create` and
+`delete` are for one log. `proglog topics` manages whole topics.
+
+A change that tightens a limit or switches compaction needs --yes, unless it removes no stored record.
+
+Examples:
+  proglog logs create orders --retain-age 7d
+  proglog logs create prices --compact --compress
+  echo hello | proglog --log orders append
+  proglog logs list --server localhost:8400
+  proglog logs set orders --retain-age default --retain-bytes 10GiB --yes
+  proglog logs delete orders --yes";
+
+/// List, create, configure and delete named logs
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct LogsArgs {
+    #[command(subcommand)]
+    command: LogsCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum LogsCommand {
+    /// Show all logs with their offsets, sizes and settings
+    List {
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Create an empty log; a partition gets its topic's settings by default
+    Create {
+        /// The name of the log
+        #[arg(value_parser = LogChoice::parse)]
+        name: LogChoice,
+
+        #[command(flatten)]
+        settings: SettingsArgs,
+
+        /// In a directory: create no more named logs than this
+        #[arg(long, env = "PROGLOG_MAX_LOGS", value_name = "N", default_value = "10000")]
+        max_logs: u64,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Change settings of a log, or of all partitions of a topic; the other settings stay
+    Set {
+        /// The name of the log
+        #[arg(value_parser = LogChoice::parse)]
+        name: LogChoice,
+
+        #[command(flatten)]
+        settings: SettingsArgs,
+
+        /// Only say which records the change would remove
+        #[arg(long)]
+        dry_run: bool,
+
+        /// Make the change even if it removes stored records
+        #[arg(short, long)]
+        yes: bool,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Delete a log with its records and cursors
+    Delete {
+        /// The name of the log
+        #[arg(value_parser = LogChoice::parse)]
+        name: LogChoice,
+
+        /// Really delete it
+        #[arg(short, long)]
+        yes: bool,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+}
+
+impl LogsArgs {
+    pub(crate) const fn server_mut(&mut self) -> &mut ServerArgs {
+        let (LogsCommand::List { server }
+        | LogsCommand::Create { server, .. }
+        | LogsCommand::Set { server, .. }
+        | LogsCommand::Delete { server, .. }) = &mut self.command;
+        server
+    }
+
+    /// Drops the settings that come from a configuration file.
+    pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
+        let leaf = matches.subcommand().and_then(|(_, logs)| logs.subcommand());
+        if let LogsCommand::Create { settings, .. } | LogsCommand::Set { settings, .. } =
+            &mut self.command
+            && let Some((_, matches)) = leaf
+        {
+            settings.keep_only_given(matches);
+        }
+    }
+}
+
+// The output of `logs`.
+
+/// Prints a table, or one object for each log.
+fn print(logs: &[LogSummary], context: &Context, out: &mut impl Write) -> io::Result<()> {
+    if context.is_json() {
+        return logs.iter().try_for_each(|log| print_json(out, &document(log)));
+    }
+    print_table(out, ["NAME", " LOWEST", " NEXT", " SIZE", "SETTINGS"], logs.iter().map(log_row))?;
+    for (log, problem) in logs.iter().filter_map(|log| Some((&log.name, log.problem.as_ref()?))) {
+        context.note(&format!("{log}: {problem}"));
+    }
+    Ok(())
+}
+
+/// The fields of `GET /v1/logs`, sorted by name.
+fn document(log: &LogSummary) -> Value {
+    json!(ListedLog::of(log, None))
 }

@@ -2,68 +2,55 @@
 //! standalone or as a node of a cluster, until a signal asks it to stop.
 
 mod address;
-mod advertised_address;
 mod args;
 mod binder;
 mod bound_addresses;
-mod bucket_args;
 mod check_config;
 mod cluster_args;
-mod disk_args;
 mod embedding;
-mod file_modes;
 mod http_origin;
 mod interface;
 mod kafka_args;
-mod kafka_security;
-mod known_node;
 mod limit_args;
 mod listen_args;
 mod log_opener;
-mod logs_args;
-mod packer_args;
-mod probe_port;
-mod reload;
-mod retention_args;
-mod runtime;
-mod scrub_args;
 mod security_args;
 mod service_manager;
-mod serving;
 mod unused_flags;
 
-use std::io::Write;
+use std::io::{self, Write};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use rustix::fs::Mode;
+use rustix::process::umask;
 use tokio::net::TcpListener;
+use tokio::runtime::{Builder, Runtime};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::task::{JoinError, JoinHandle, spawn_blocking};
+use tokio::time::{MissedTickBehavior, interval, sleep};
 
-pub(super) use self::address::ListenAddress;
-pub(crate) use self::args::ServeArgs;
 use self::binder::Binder;
 use self::bound_addresses::BoundAddresses;
 use self::cluster_args::ClusterNode;
-pub(super) use self::embedding::{DevMode, Embedding, ReadyAddresses};
-pub(super) use self::interface::CANNOT_LISTEN;
 use self::interface::Interface;
 use self::listen_args::Ports;
 use self::log_opener::{ClusterOpener, LocalOpener, LogOpener, Opened};
-use self::probe_port::ProbePort;
 use self::service_manager::Notifier;
-use self::serving::Serving;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::copy_time;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::reporting::logging::LIFECYCLE;
-use crate::cli::reporting::streams;
+use crate::cli::reporting::{copy_time, streams};
 use crate::cli::system::{file_limit, log_dir, unfinished_copy};
 use crate::cluster::{NodeConfig, NodeLimits, ServerParts};
-use crate::log::{LogConfig, SyncPolicy};
+use crate::log::{LogConfig, SyncPolicy, keep_others_out};
 use crate::platform;
 use crate::security::tls::ServerTls;
+use crate::security::{Guard, reload_every};
 use crate::server::{
-    self, ExtraListeners, Protection, Server, ServerConfig, Shutdown, ShutdownTrigger,
+    self, ExtraListeners, Listeners, Protection, Server, ServerConfig, Shutdown, ShutdownTrigger,
 };
 use crate::service::vitals::{ScrubState, Vitals};
 use crate::service::{
@@ -71,6 +58,11 @@ use crate::service::{
     ScrubThread, ServedBucket, ServiceError,
 };
 use crate::telemetry::Metrics;
+
+pub(super) use self::address::ListenAddress;
+pub(crate) use self::args::ServeArgs;
+pub(super) use self::embedding::{DevMode, Embedding, ReadyAddresses};
+pub(super) use self::interface::CANNOT_LISTEN;
 
 /// Serves until a signal comes, then shuts down gracefully.
 pub(crate) fn run(
@@ -139,12 +131,12 @@ fn start(
     log_dir::check_complete(&context.dir)?;
     unfinished_copy::check_all(&context.dir)?;
     copy_time::check_promoted(&context.dir)?;
-    file_modes::close_new(&args);
+    close_new(&args);
 
     let notifier = if embedding.is_some() { Notifier::default() } else { Notifier::from_env() };
     let n_waiting =
         if args.security.has_custom_model() { config.max_connections * n_interfaces } else { 0 };
-    let runtime = runtime::start(n_waiting).map_err(|error| failed("start the runtime", &error))?;
+    let runtime = start_runtime(n_waiting).map_err(|error| failed("start the runtime", &error))?;
     let served = runtime.block_on(async {
         // Listen first, so that the log isn't touched if a port is taken.
         let mut binder = Binder::new(args.dev.as_ref());
@@ -184,7 +176,7 @@ async fn serve(
 ) -> anyhow::Result<Exit> {
     let (trigger, mut shutdown) = match embedding {
         Some(embedding) => {
-            reload::start_without_signal(config.protection.clone());
+            start_without_signal(config.protection.clone());
             (embedding.trigger.clone(), embedding.shutdown.clone())
         }
         None => watch_signals(&config.protection, notifier)?,
@@ -218,7 +210,7 @@ async fn serve(
     let mut tasks = Tasks::default();
     let start = async {
         let opened = open.insert(opener.run().await?);
-        file_modes::close_existing(args, &context.dir).await;
+        close_existing(args, &context.dir).await;
         tasks.start(opened.logs().clone(), args, &metrics, scrub)?;
         use_stored_access(&logs.vitals, opened);
         opened.offer(&logs);
@@ -321,7 +313,7 @@ fn watch_signals(
 ) -> Result<(ShutdownTrigger, Shutdown), Failure> {
     let (trigger, shutdown) = server::shutdown();
     server::watch_signals(trigger.clone(), streams::flush_stderr)
-        .and_then(|()| reload::start(protection.clone(), notifier.clone()))
+        .and_then(|()| start_reloading(protection.clone(), notifier.clone()))
         .map_err(|error| failed("watch for signals", &error))?;
     Ok((trigger, shutdown))
 }
@@ -440,4 +432,216 @@ fn expiry(tls: Arc<ServerTls>) -> impl Fn() -> Option<SystemTime> {
 fn not_closed(error: &ServiceError) -> Failure {
     let message = format!("closing the log failed: {error}");
     Failure::new(error.code.clone(), message).exit(Exit::Failed).hint(error.hint())
+}
+
+// Serves clients until a signal comes, and stops in the order that hurts them least: a leader hands over first, so
+// that the cluster never waits for this server's slow clients.
+
+/// The time to hand over, and to sync and close the log, which the service manager is asked to allow beyond the
+/// grace period.
+const CLOSING: Duration = Duration::from_secs(60);
+
+/// How long a server goes on serving after it has transferred its leadership. Kafka's clients use only the leader: they
+/// get an error, and then ask which node leads now.
+const REDIRECT_TIME: Duration = Duration::from_secs(1);
+
+/// A server that accepts clients.
+struct Serving {
+    task: JoinHandle<()>,
+    /// Closes the listeners, and begins the grace period.
+    drain: ShutdownTrigger,
+    has_kafka: bool,
+}
+
+impl Serving {
+    fn start(server: Server, listeners: Listeners, has_kafka: bool) -> Serving {
+        let (drain, draining) = server::shutdown();
+        Serving { task: tokio::spawn(server.run(listeners, draining)), drain, has_kafka }
+    }
+
+    /// Waits for the `shutdown`, notifies the service manager, and returns when the last request is finished.
+    async fn stop(
+        mut self,
+        mut shutdown: Shutdown,
+        logs: Option<&Opened>,
+        notifier: &Notifier,
+        grace: Duration,
+    ) -> Result<(), JoinError> {
+        let early = tokio::select! {
+            biased;
+            () = shutdown.requested() => None,
+            ended = &mut self.task => Some(ended),
+        };
+        notifier.stopping();
+        notifier.extend_timeout(grace.saturating_add(CLOSING));
+        if let Some(ended) = early {
+            return ended;
+        }
+        if let Some(logs) = logs
+            && logs.hand_over().await
+            && self.has_kafka
+        {
+            sleep(REDIRECT_TIME).await;
+        }
+        self.drain.request();
+        self.task.await
+    }
+}
+
+// The port of `--health-addr`. It serves probes from before the log is opened until it is closed.
+
+/// The port, while it is open. Dropping it closes it, too.
+struct ProbePort {
+    end: ShutdownTrigger,
+    serving: JoinHandle<()>,
+}
+
+impl ProbePort {
+    /// Starts serving on `listener`. `/readyz` fails once `shutdown` is requested.
+    fn start(server: Server, listener: TcpListener, shutdown: Shutdown) -> ProbePort {
+        let (trigger, end) = server::shutdown();
+        let serving = tokio::spawn(server.run_probes(listener, shutdown, end));
+        ProbePort { end: trigger, serving }
+    }
+
+    /// Closes the port once the probes in flight have finished.
+    async fn close(self) {
+        self.end.request();
+        if let Err(error) = self.serving.await {
+            tracing::warn!(%error, "the port for probes ended early");
+        }
+    }
+}
+
+// Loads the files of keys, certificates, users and policies again when they have changed. It checks the users four
+// times a second, and the others every second and at once after SIGHUP. The keys of identity providers
+// are fetched at their own pace, and after SIGHUP.
+
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// The users are checked more often, so that a removed user's connections have ended within a second.
+const USERS_PERIOD: Duration = Duration::from_millis(250);
+
+/// Starts the checks. They end with the runtime.
+fn start_reloading(protection: Protection, notifier: Notifier) -> io::Result<()> {
+    // Catch the signal even if there are no such files, because by default it would end the process.
+    spawn(protection, notifier, Some(signal(SignalKind::hangup())?));
+    Ok(())
+}
+
+/// Starts only the regular checks, for a server whose caller handles the signals.
+fn start_without_signal(protection: Protection) {
+    spawn(protection, Notifier::default(), None);
+}
+
+fn spawn(protection: Protection, notifier: Notifier, mut hangup: Option<Signal>) {
+    let has_users = |guard: &Arc<Guard>| guard.passwords().users.is_some();
+    if let Some(guard) = protection.guard.clone().filter(has_users) {
+        tokio::spawn(reload_every(USERS_PERIOD, move || guard.reload_users_if_changed()));
+    }
+    let providers = protection.providers().to_vec();
+    for provider in &providers {
+        tokio::spawn(Arc::clone(provider).keep_current());
+    }
+    tokio::spawn(async move {
+        let mut ticks = interval(PERIOD);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => reload(protection.clone()).await,
+                Some(()) = async { hangup.as_mut()?.recv().await } => {
+                    tracing::info!("SIGHUP: checking the files");
+                    notifier.reloading();
+                    providers.iter().for_each(|provider| provider.request_fetch());
+                    reload(protection.clone()).await;
+                    notifier.reloaded();
+                }
+            }
+        }
+    });
+}
+
+async fn reload(Protection { tls, guard }: Protection) {
+    let looked = tokio::task::spawn_blocking(move || {
+        // Both reloads log their errors themselves.
+        tls.map(|tls| tls.reload_if_changed());
+        guard.map(|guard| guard.reload_if_changed());
+    });
+    if let Err(error) = looked.await {
+        tracing::error!(%error, "can't check the files of keys and policies");
+    }
+}
+
+/// Tokio's default for work that blocks.
+const MAX_BLOCKING_THREADS: usize = 512;
+
+/// Enough for all interfaces at the default `--max-connections`. A thread takes four memory mappings, and by default
+/// Linux allows a process 65,530.
+const MAX_WAITING_THREADS: usize = 3 * 4096;
+
+/// Starts a runtime in which `n_waiting` tasks can each block a thread, as checks against a custom ACL do while they
+/// wait for their turn. If they took all threads, none would be left to run the other tasks. A thread is started only
+/// when it is needed.
+fn start_runtime(n_waiting: usize) -> io::Result<Runtime> {
+    let max_threads = MAX_BLOCKING_THREADS + n_waiting.min(MAX_WAITING_THREADS);
+    Builder::new_multi_thread().max_blocking_threads(max_threads).enable_all().build()
+}
+
+// Keeps the machine's other users out of the files of a server with logins. The files' group keeps its access.
+
+/// Takes effect for the files that this process creates from now on.
+fn close_new(args: &ServeArgs) {
+    // The command of `dev` would inherit the umask. That server's new files get the mode of the existing ones.
+    if args.security.has_private_files() && args.dev.is_none() {
+        let before = umask(Mode::RWXO);
+        umask(before | Mode::RWXO);
+    }
+}
+
+/// Changes the files that exist, once the server holds their lock. A file system without modes, or a file of another
+/// owner, stops no start.
+async fn close_existing(args: &ServeArgs, dir: &Path) {
+    if !args.security.has_private_files() {
+        return;
+    }
+    let dir = dir.to_owned();
+    if let Ok(Err(error)) = spawn_blocking(move || keep_others_out(&dir)).await {
+        tracing::warn!(
+            "other users of this machine may be able to read the log: {error}; have its owner run `chmod o-rwx` on \
+             it, or start the server with --keep-file-modes"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, mpsc};
+    use std::time::Duration;
+
+    use tokio::runtime::Handle;
+    use tokio::sync::Semaphore;
+    use tokio::task::block_in_place;
+
+    use super::*;
+
+    #[test]
+    fn tasks_are_served_while_more_than_tokios_default_block_a_thread() {
+        let n_cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let n_waiting = MAX_BLOCKING_THREADS + n_cores + 1;
+        let runtime = start_runtime(n_waiting).expect("a runtime");
+        let turns = Arc::new(Semaphore::new(0));
+        let (started, has_started) = mpsc::channel();
+        for _ in 0..n_waiting {
+            let turns = Arc::clone(&turns);
+            let started = started.clone();
+            runtime.spawn(async move {
+                let _ = started.send(());
+                block_in_place(|| drop(Handle::current().block_on(turns.acquire())));
+            });
+        }
+        let are_served =
+            (0..n_waiting).all(|_| has_started.recv_timeout(Duration::from_secs(30)).is_ok());
+        turns.close();
+        assert!(are_served);
+    }
 }

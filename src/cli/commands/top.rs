@@ -3,7 +3,6 @@
 
 mod directory;
 mod draw;
-mod grpc;
 mod http;
 mod latency;
 mod lines;

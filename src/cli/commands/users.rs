@@ -1,23 +1,31 @@
 //! `proglog users`: adds, removes and lists users: those in the file that `serve --users-file` names, or stored ones.
 
-mod edit;
-mod password_input;
-mod stored;
-
-use std::io::Write;
+use std::fs::{self, File, Metadata, OpenOptions};
+use std::io::{self, BufRead, IsTerminal, Read, Write, stdin};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use clap::{Arg, Args, Subcommand};
+use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use serde_json::json;
+use signal_hook::low_level::emulate_default_handler;
 
 use crate::cli::parsing::admin_args::{Admin, AdminArgs};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, print_result};
+use crate::cli::reporting::streams::{self, stderr};
+use crate::cli::system::signals::on_stop;
+use crate::cli::system::temporary_file;
+use crate::client::kafka::{KafkaError, KafkaErrorKind};
 use crate::error::StableCode;
-use crate::security::syntax::users_file::check_user_name;
-use crate::security::{new_user, random};
+use crate::security::syntax::credential::ScramHash;
+use crate::security::syntax::users_file::{UsersFile, check_user_name};
+use crate::security::{
+    MAX_FILE_BYTES, MAX_PASSWORD_BYTES, Password, PasswordError, Secret, new_user, random,
+    read_users_file,
+};
 use crate::text::printable::printable;
 
 const DETAILS: &str = "\
@@ -155,7 +163,7 @@ pub(crate) fn run(
         UsersCommand::Remove(user) => {
             match user.place.open(context)? {
                 Place::File(path) => remove_from_file(&user.name, &path)?,
-                Place::Server(admin) => stored::remove(&admin, &user.name)?,
+                Place::Server(admin) => remove(&admin, &user.name)?,
             }
             (user.name, "removed", "removed the user")
         }
@@ -170,22 +178,22 @@ pub(crate) fn run(
 fn add(UserArgs { name, place }: &mut UserArgs, context: &Context) -> Result<bool, Failure> {
     let password_file = place.login.take_new_password_file();
     let place = place.open(context)?;
-    let password = password_input::read(name, password_file.as_deref())?;
+    let password = read_password(name, password_file.as_deref())?;
     let path = match place {
         Place::File(path) => path,
-        Place::Server(admin) => return stored::add(&admin, name, &password),
+        Place::Server(admin) => return add_stored(&admin, name, &password),
     };
 
     let user = new_user(name, &password);
-    edit::create_if_missing(&path)?;
-    edit::update(&path, |users| {
+    create_if_missing(&path)?;
+    update(&path, |users| {
         users.ensure_decoy_key(random());
         Ok(users.set(user))
     })
 }
 
 fn remove_from_file(name: &str, path: &Path) -> Result<(), Failure> {
-    edit::update(path, |users| {
+    update(path, |users| {
         users.remove(name).then_some(()).ok_or_else(|| {
             let message = format!("{} has no user `{name}`", path.display());
             Failure::new(StableCode::NoSuchUser, message)
@@ -197,7 +205,7 @@ fn remove_from_file(name: &str, path: &Path) -> Result<(), Failure> {
 fn list(place: &PlaceArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let mut names = match place.open(context)? {
         Place::File(path) => {
-            Vec::from_iter(edit::read(&path)?.users().map(|user| user.name.clone()))
+            Vec::from_iter(read_for_edit(&path)?.users().map(|user| user.name.clone()))
         }
         Place::Server(admin) => admin.client.users().map_err(|error| admin.failed(error))?,
     };
@@ -215,4 +223,194 @@ fn list(place: &PlaceArgs, context: &Context, out: &mut impl Write) -> anyhow::R
 
 fn user_name(name: &str) -> Result<String, String> {
     check_user_name(name).map(|()| name.to_owned())
+}
+
+// Changes a users file atomically: a server reads either the old file or the new one, and commands that run at the
+// same time take turns.
+
+const MODE: u32 = 0o600;
+
+fn read_for_edit(path: &Path) -> Result<UsersFile, Failure> {
+    read_users_file(path).map_err(|error| Failure::new(StableCode::Users, error.to_string()))
+}
+
+/// Creates a file without users, so that there is one to lock.
+fn create_if_missing(path: &Path) -> Result<(), Failure> {
+    match OpenOptions::new().write(true).create_new(true).mode(MODE).open(path) {
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
+            Err(Failure::io("create", path, &error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Replaces the file by one with the same owner and permissions, unless `change` fails.
+fn update<T>(
+    path: &Path,
+    change: impl FnOnce(&mut UsersFile) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    // This rejects a pipe, which `lock` would wait for.
+    read_for_edit(path)?;
+    let failed = |error| Failure::io("write", path, &error);
+    // If the path is a symbolic link, it stays one.
+    let target = fs::canonicalize(path).map_err(failed)?;
+    let (_locked, metadata) = lock(&target).map_err(failed)?;
+    let mut users = read_for_edit(path)?;
+    let outcome = change(&mut users)?;
+    let text = users.to_text();
+    if text.len() as u64 > MAX_FILE_BYTES {
+        let message =
+            format!("{} would exceed 1 MiB, the most that a server reads", path.display());
+        return Err(Failure::new(StableCode::Users, message)
+            .exit(Exit::Failed)
+            .hint("remove other users first"));
+    }
+    let new = temporary_file::write(&target, &text, MODE)?;
+    copy_access(&metadata, new.as_file()).map_err(failed)?;
+    new.persist(&target).map_err(|error| failed(error.into()))?;
+    let dir = target.parent().unwrap_or(&target);
+    File::open(dir).and_then(|dir| dir.sync_all()).map_err(failed)?;
+    Ok(outcome)
+}
+
+/// Gives a file the owner, the group and the permissions of another one.
+fn copy_access(other: &Metadata, file: &File) -> io::Result<()> {
+    fchown(file, Some(other.uid()), Some(other.gid()))?;
+    file.set_permissions(other.permissions())?;
+    file.sync_all()
+}
+
+/// Waits for the lock on the file. It is held until the returned file is closed.
+fn lock(path: &Path) -> io::Result<(File, Metadata)> {
+    loop {
+        let file = File::open(path)?;
+        file.lock()?;
+        let metadata = file.metadata()?;
+        // The command that held the lock may have replaced the file.
+        if metadata.ino() == fs::metadata(path)?.ino() {
+            return Ok((file, metadata));
+        }
+    }
+}
+
+// Reads a new password: from a file, from standard input, or from a terminal that doesn't show it.
+
+/// More than the longest password takes in any encoding, so that a longer input is rejected and not cut.
+const MAX_INPUT_BYTES: usize = 4 * MAX_PASSWORD_BYTES;
+
+fn read_password(name: &str, file: Option<&Path>) -> Result<Password, Failure> {
+    match file {
+        Some(path) => Password::read(path).map_err(unusable),
+        None if stdin().is_terminal() => ask(name),
+        None => {
+            let mut bytes = Vec::with_capacity(MAX_INPUT_BYTES);
+            let mut input = streams::stdin().take(MAX_INPUT_BYTES as u64);
+            input.read_to_end(&mut bytes).map_err(unreadable)?;
+            Password::of_line(&bytes.into()).map_err(unusable)
+        }
+    }
+}
+
+/// Asks twice, because nobody can see a typo.
+fn ask(name: &str) -> Result<Password, Failure> {
+    let _hidden = HiddenInput::begin()?;
+    let first = prompt(&format!("Password for {}: ", printable(name)))?;
+    if first != prompt("The same password again: ")? {
+        return Err(Failure::new(StableCode::Password, "the two passwords differ"));
+    }
+    Ok(first)
+}
+
+fn prompt(question: &str) -> Result<Password, Failure> {
+    // If standard error is closed, the password can still be typed.
+    let _ = stderr().write_all(question.as_bytes());
+    let mut line = Vec::with_capacity(MAX_INPUT_BYTES);
+    let mut input = stdin().lock().take(MAX_INPUT_BYTES as u64);
+    input.read_until(b'\n', &mut line).map_err(unreadable)?;
+    Password::of_line(&Secret::from(line)).map_err(unusable)
+}
+
+/// Keeps the terminal from showing what is typed, until this is dropped or a signal ends the program.
+struct HiddenInput(Termios);
+
+impl HiddenInput {
+    fn begin() -> Result<HiddenInput, Failure> {
+        let before = tcgetattr(stdin()).map_err(unreadable)?;
+        let on_signal = HiddenInput(before.clone());
+        on_stop(move |signal| {
+            drop(on_signal);
+            let _ = emulate_default_handler(signal);
+        })?;
+        let mut hidden = before.clone();
+        hidden.local_modes.remove(LocalModes::ECHO);
+        hidden.local_modes.insert(LocalModes::ECHONL);
+        tcsetattr(stdin(), OptionalActions::Now, &hidden).map_err(unreadable)?;
+        Ok(HiddenInput(before))
+    }
+}
+
+impl Drop for HiddenInput {
+    fn drop(&mut self) {
+        // Input that wasn't read is discarded, so that the shell doesn't get a part of a password.
+        let _ = tcsetattr(stdin(), OptionalActions::Flush, &self.0);
+    }
+}
+
+fn unusable(error: PasswordError) -> Failure {
+    Failure::new(StableCode::Password, error.to_string())
+}
+
+fn unreadable(error: impl Into<io::Error>) -> Failure {
+    Failure::new(StableCode::Io, format!("can't read the password: {}", error.into()))
+}
+
+// Adds and removes a stored user through Kafka's API, which takes one request for each SCRAM mechanism.
+
+/// Returns whether the user is new.
+fn add_stored(admin: &Admin, name: &str, password: &Password) -> Result<bool, Failure> {
+    let is_new = !is_listed(admin, name)?;
+    let set = |hash| admin.client.set_password(name, hash, password);
+    set(ScramHash::Sha512).map_err(|error| admin.failed(error))?;
+    set(ScramHash::Sha256).map_err(|error| {
+        let state = format!(
+            "{name} has the new password for SCRAM-SHA-512, but setting it for SCRAM-SHA-256 failed"
+        );
+        half_done(admin, &state, error)
+    })?;
+    Ok(is_new)
+}
+
+fn remove(admin: &Admin, name: &str) -> Result<(), Failure> {
+    // A deletion that is repeated after a lost response finds nothing, although the user existed.
+    let mut existed = is_listed(admin, name)?;
+    let delete = |hash| admin.client.delete_password(name, hash);
+    existed |= delete(ScramHash::Sha512).map_err(|error| admin.failed(error))?;
+    existed |= delete(ScramHash::Sha256).map_err(|error| {
+        let state = format!(
+            "{name} may still log in: its password for SCRAM-SHA-512 is gone, but deleting that for SCRAM-SHA-256 \
+             failed"
+        );
+        half_done(admin, &state, error)
+    })?;
+    if existed {
+        return Ok(());
+    }
+    let hint = "`users list` shows the stored names; a user of proglog's users file is removed with --users-file";
+    Err(Failure::new(StableCode::NoSuchUser, format!("no user `{name}` is stored")).hint(hint))
+}
+
+fn is_listed(admin: &Admin, name: &str) -> Result<bool, Failure> {
+    match admin.client.users() {
+        Ok(names) => Ok(names.iter().any(|listed| listed == name)),
+        // The change needs another permission, and its own denial names that.
+        Err(error) if error.kind == KafkaErrorKind::Denied => Ok(false),
+        Err(error) => Err(admin.failed(error)),
+    }
+}
+
+fn half_done(admin: &Admin, state: &str, error: KafkaError) -> Failure {
+    let mut failure = admin.failed(error);
+    failure.message = format!("{state}: {}", failure.message);
+    let first = failure.hint.take().map(|hint| hint + "; then ").unwrap_or_default();
+    failure.hint(first + "run the command again")
 }

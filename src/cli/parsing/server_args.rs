@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::flag_requirements;
+use super::typed_flags;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::BlockingClient;
@@ -119,7 +119,7 @@ impl AuthArgs {
         let key = self.client_key.is_some();
         let ca = self.tls_ca.is_some();
         let name = self.tls_server_name.is_some();
-        flag_requirements::check(&[
+        typed_flags::check(&[
             ("--client-cert", cert, "--client-key", key),
             ("--client-key", key, "--client-cert", cert),
             ("--client-cert", cert, "--tls-ca", ca),
@@ -136,7 +136,7 @@ impl AuthArgs {
 
     fn token(&self) -> Result<Option<Token>, Failure> {
         let has_file = self.password_file.is_some();
-        flag_requirements::check(&[("--password-file", has_file, "--user", self.user.is_some())])?;
+        typed_flags::check(&[("--password-file", has_file, "--user", self.user.is_some())])?;
         if let Some(user) = &self.user {
             let token = self.password(
                 |path| Token::password_file(user, path),

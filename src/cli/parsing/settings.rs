@@ -8,14 +8,16 @@
 //! ```
 
 mod environment;
-mod file_text;
 pub(crate) mod home;
 mod keys;
 mod near_misses;
 mod sources;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -25,14 +27,17 @@ use clap::{Arg, ArgAction, Command};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-pub(crate) use self::environment::{matches, name_variables, without_environment};
-pub(crate) use self::keys::ConfigFile;
 use self::keys::{dotted, key_of};
-pub(crate) use self::near_misses::warn_of_near_misses;
-pub(crate) use self::sources::{Setting, SettingSource, Settings};
 use super::missing;
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::error::StableCode;
+use crate::text_file;
+
+pub(crate) use self::environment::{matches, name_variables, without_environment};
+pub(crate) use self::keys::ConfigFile;
+pub(crate) use self::near_misses::warn_of_near_misses;
+pub(crate) use self::sources::{Setting, SettingSource, Settings};
 
 /// The subcommand that takes settings only from its command line, so that nothing points it at real data.
 const ISOLATED: &str = "dev";
@@ -55,7 +60,7 @@ pub(crate) fn with_config_file(
     command: Command,
     path: &Path,
 ) -> Result<(Command, ConfigFile), Failure> {
-    with_config(command, path, &file_text::read(path)?)
+    with_config(command, path, &read(path)?)
 }
 
 fn with_config(
@@ -267,6 +272,33 @@ fn scalar(arg: &Arg, value: &DeValue<'_>) -> Result<String, String> {
 fn integer(digits: &str, radix: u32) -> Result<String, String> {
     let number = i128::from_str_radix(digits, radix);
     number.map(|number| number.to_string()).map_err(|_| format!("`{digits}` is too large"))
+}
+
+/// The size limit of a configuration file.
+const MAX_BYTES: u64 = 1 << 20;
+
+/// Reads the whole file, in UTF-8, or in UTF-16 with a byte-order mark.
+fn read(path: &Path) -> Result<String, Failure> {
+    let bytes = read_bytes(path).map_err(|error| {
+        let failure = Failure::io("read the configuration", path, &error);
+        Failure { exit: Exit::Usage, code: StableCode::Config, ..failure }
+    })?;
+    let text = text_file::decode(&bytes).map_err(|error| {
+        let path = path.display().to_string();
+        Failure::new(StableCode::Config, format!("{path}: {error}")).field("path", path)
+    });
+    text.map(Cow::into_owned)
+}
+
+fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_BYTES {
+        return Err(io::Error::other(
+            "it is longer than 1 MiB, so it can't be a configuration file",
+        ));
+    }
+    Ok(bytes)
 }
 
 #[cfg(test)]

@@ -1,24 +1,18 @@
 //! The directory or the server that a command works on. Commands call a [`Target`], and so are written once for both.
 //!
-//! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors`
-//! their cursors, `groups` consumer groups, and `transactions` those of Kafka's producers. `records` has offsets and
-//! frames, `scans` reads records into a `sink`, and `truncation` removes segments. `directory` keeps a directory's
-//! files open between calls, and `backup_source` lets a backup read a target. `other_topics` names the topics that a
-//! command on the default log leaves out.
+//! Each operation is one method with an arm for each: `logs` manages logs and topics, and `cursors` cursors, consumer
+//! groups and transactions. `records` has offsets and frames, reads records into a `sink`, and removes segments.
+//! `directory` keeps a directory's files open between calls.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
 
 mod backup_source;
 mod cursors;
 mod directory;
-mod groups;
 mod logs;
-mod other_topics;
 mod records;
 mod scans;
 mod sink;
-mod topics;
-mod transactions;
 mod truncation;
 
 use std::path::Path;

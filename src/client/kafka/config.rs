@@ -3,17 +3,18 @@
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::certificates;
-use super::error::{KafkaError, bad_config};
-use super::login_history::LoginHistory;
+use super::error::{KafkaError, KafkaErrorKind, bad_config};
 use super::properties::{Jaas, Properties};
 use super::token_command::TokenCommand;
 use crate::client::address::is_loopback;
 use crate::net::strip_brackets;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::{Secret, read_shared_secret};
+use crate::text::printable::printable;
 
 /// The port of an address without one, as in librdkafka.
 const DEFAULT_PORT: u16 = 9092;
@@ -341,5 +342,35 @@ impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Address { host, port } = self;
         if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
+    }
+}
+
+// Remembers whether a login has succeeded, since a later rejection is then likely to pass.
+
+/// How the logins of a run have gone so far.
+#[derive(Debug, Default)]
+pub(super) struct LoginHistory {
+    has_succeeded: AtomicBool,
+    /// Whether the user has been warned of a rejection since the last success.
+    has_warned: AtomicBool,
+}
+
+impl LoginHistory {
+    /// Notes the result of a login. A rejection becomes an outage if the same login has worked before, because Amazon's
+    /// brokers reject valid logins for a moment, when too many clients connect or a role's keys are renewed.
+    pub(super) fn judge<T>(&self, login: Result<T, KafkaError>) -> Result<T, KafkaError> {
+        let Err(error) = login else {
+            self.has_succeeded.store(true, Ordering::Relaxed);
+            self.has_warned.store(false, Ordering::Relaxed);
+            return login;
+        };
+        if error.kind != KafkaErrorKind::Login || !self.has_succeeded.load(Ordering::Relaxed) {
+            return Err(error);
+        }
+        if !self.has_warned.swap(true, Ordering::Relaxed) {
+            let reason = printable(&error.message);
+            tracing::warn!("{reason}; an earlier login has succeeded, so this one is retried");
+        }
+        Err(KafkaError { kind: KafkaErrorKind::Unavailable, ..error })
     }
 }

@@ -8,9 +8,9 @@
 //! - `types`, `error`: what the calls take and return
 //! - `properties`, `config`, `certificates`: the properties file of Kafka's tools or of kcat
 //! - `flag_login`: TLS and the login by proglog's own flags, instead of that file
-//! - `connection`, `login`, `login_history`, `token_command`: one connection to one broker
+//! - `connection`, `token_command`: one connection to one broker
 //! - `brokers`, `layout`, `retries`: the connections to a cluster, the leaders of partitions, and when to try again
-//! - `topics`, `groups`, `reading`, `access`: the operations
+//! - `groups`, `reading`, `access`: the operations
 //! - `calls`: their blocking form
 //!
 //! Invariants
@@ -31,15 +31,12 @@ mod error;
 mod flag_login;
 mod groups;
 mod layout;
-mod login;
-mod login_history;
 pub(crate) mod properties;
 mod reading;
 mod retries;
 #[cfg(test)]
 mod tests;
 mod token_command;
-mod topics;
 mod types;
 
 pub(crate) use access::BrokerSettings;

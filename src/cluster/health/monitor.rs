@@ -8,19 +8,18 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::events::Incidents;
-use super::leader_changes::LeaderChanges;
 use super::readiness::{Progress, Readiness};
 use super::rejection;
-use super::step_down::StepDownCheck;
-use super::voters::count_voters;
-use crate::cluster::member::clock::ClockCheck;
-use crate::cluster::member::local_member::Member;
+use super::voters::{count_voters, is_available};
+use crate::cluster::member::local_member::{ClockCheck, Member};
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::no_leader;
+use crate::cluster::peers::leader_causes::explain;
+use crate::cluster::raft::{Consensus, Leadership};
 use crate::error::StableCode;
 use crate::log::LogError;
 use crate::service::ServiceError;
-use crate::wire::peers::LeaderCause;
+use crate::wire::peers::{LeaderCause, NodeInfo};
 
 /// A leader that loses its quorum gets no notification, so this also polls.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -141,4 +140,116 @@ fn waits_for_vote(state: &NodeState, member: &Member) -> Option<ServiceError> {
     let waits = state.config.wants_vote && !member.consensus.is_full_voter();
     let reason = || "it has caught up, but isn't a voter yet".to_owned();
     waits.then(|| ServiceError::from(LogError::WaitsForCluster { reason: reason() }))
+}
+
+/// Logs and counts leader changes.
+#[derive(Debug, Default)]
+pub(crate) struct LeaderChanges {
+    last: Option<Leadership>,
+    n_changes: u64,
+}
+
+impl LeaderChanges {
+    /// Logs a new leader, and returns the number of leader changes. A re-election in a new term counts.
+    pub(crate) fn check(&mut self, consensus: &Consensus) -> u64 {
+        // After a restart, the last leader from before it is known, but may be gone.
+        let is_new =
+            |now: &Leadership| self.last != Some(*now) && consensus.leader() == Some(now.leader);
+        if let Some(now) = consensus.leadership().filter(is_new) {
+            self.n_changes += u64::from(self.last.replace(now).is_some());
+            let leader = consensus.peer(now.leader).unwrap_or_default().name;
+            let cause = explain(consensus.peer_table.leader_causes.of(now.term, now.leader));
+            tracing::info!(leader, term = now.term, "{leader} leads the cluster, because {cause}");
+        }
+        self.n_changes
+    }
+}
+
+// Makes a leader give way that still exchanges heartbeats with a quorum, but is of no use to it: its entries don't
+// arrive or don't fit, or the followers' requests don't reach it.
+
+/// How long the leader's troubles have lasted.
+#[derive(Debug, Default)]
+pub(crate) struct StepDownCheck {
+    /// How long the commit index has been stalled, and at which uncommitted index.
+    stalled: Lasting<u64>,
+    unreachable: Lasting<()>,
+}
+
+impl StepDownCheck {
+    pub(crate) async fn check(&mut self, member: &Member) {
+        let others = quorum_of_others(member);
+        let limit = member.consensus.max_commit_stall();
+        let seconds = limit.as_secs();
+        let stalled_at = others.as_ref().and_then(|others| others.stalled_at(member));
+        if self.stalled.exceeds(stalled_at, limit) {
+            tracing::warn!(
+                "this leader has committed nothing for {seconds} s, and steps down: check the disks of the other \
+                 nodes, and the MTU of the network"
+            );
+            member.consensus.quorum.step_down();
+            self.unreachable = Lasting::default();
+        }
+        let is_unreachable = others.is_some_and(|others| others.are_cut_off(member.id()));
+        if self.unreachable.exceeds(is_unreachable.then_some(()), limit) {
+            tracing::warn!(
+                "a quorum hasn't reached this leader for {seconds} s: it transfers leadership"
+            );
+            member.transfer_to_eligible(LeaderCause::Unreachable).await;
+        }
+    }
+}
+
+/// A condition, and since when all checks have found it.
+#[derive(Debug, Default)]
+struct Lasting<T>(Option<(T, Instant)>);
+
+impl<T: Copy + PartialEq> Lasting<T> {
+    /// Whether the condition has lasted so long. Then the time begins anew.
+    fn exceeds(&mut self, found: Option<T>, limit: Duration) -> bool {
+        self.0.take_if(|(last, _)| Some(*last) != found);
+        self.0 = self.0.or(found.map(|found| (found, Instant::now())));
+        self.0.take_if(|(_, since)| since.elapsed() >= limit).is_some()
+    }
+}
+
+/// The gossip of the available voters besides the leader.
+struct Others {
+    gossip: Vec<NodeInfo>,
+    quorum: usize,
+}
+
+/// `None` unless this node leads, and the others could do without it.
+fn quorum_of_others(member: &Member) -> Option<Others> {
+    let status = member.consensus.status();
+    status.leader.filter(|leader| *leader == member.id())?;
+    let voters = Vec::from_iter(status.members.iter().filter(|it| it.is_voter).map(|it| it.id));
+    let others = voters.iter().filter(|id| **id != member.id() && is_available(member, **id));
+    let gossip = others.filter_map(|id| Some(member.links.peer_table.get(*id)?.gossip?.0));
+    let others = Others { gossip: gossip.collect(), quorum: voters.len() / 2 + 1 };
+    (others.gossip.len() >= others.quorum).then_some(others)
+}
+
+impl Others {
+    /// The first uncommitted index, if no follower makes progress towards it.
+    fn stalled_at(&self, member: &Member) -> Option<u64> {
+        let committed_end = member.consensus.committed_end();
+        let matched = member.consensus.matched_ends();
+        // On a slow link a large entry takes long, whoever leads.
+        let makes_progress = |info: &NodeInfo| {
+            let is_awaited = matched.get(&info.id).is_some_and(|end| *end <= Some(committed_end));
+            is_awaited && (info.is_copying_snapshot || info.is_receiving && !info.is_out_of_space)
+        };
+        let is_stalled =
+            member.consensus.has_uncommitted() && !self.gossip.iter().any(makes_progress);
+        is_stalled.then_some(committed_end)
+    }
+
+    /// Whether the calls of a quorum don't reach the leader.
+    fn are_cut_off(&self, leader: u64) -> bool {
+        let is_cut_off = |info: &&NodeInfo| {
+            info.reports.iter().any(|report| report.id == leader && !report.error.is_empty())
+        };
+        self.gossip.iter().filter(is_cut_off).count() >= self.quorum
+    }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
-use crate::cluster::member::lags;
+use crate::cluster::member::local_member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::raft::RaftStatus;
 use crate::log::Offset;
@@ -97,7 +97,7 @@ fn lag(
     let n_records = matched.or_else(gossiped);
     let age_ms = match n_records {
         Some(0) => Some(0),
-        _ => measured.and_then(lags::age_ms),
+        _ => measured.and_then(local_member::age_ms),
     };
     (n_records, age_ms)
 }

@@ -4,11 +4,9 @@
 //! - `cluster_log`: one log
 //! - `frontend`, `log_table`: what all logs share, and this node's copies of them
 //! - `repair`: repairs the damaged segments of those copies
-//! - `restore`: paces the chunks of a restore, and checks that they fit on every node
 
 mod backend;
 pub(super) mod cluster_log;
 pub(super) mod frontend;
 mod log_table;
 pub(super) mod repair;
-mod restore;

@@ -2,20 +2,9 @@
 //!
 //! The decider starts from the applied state. If another leader's round is committed in between, the applier skips all
 //! of this decider's later rounds, so their decisions have no effect.
-//!
-//! - `changes`, `transactions`, `access`: the requests that change the catalog
-//! - `removal`: truncation and eviction
-//! - `restore`: the steps of `topics restore`
-//! - `protocols`: what has to wait until all members are upgraded
 
-mod access;
-mod changes;
-mod protocols;
-mod removal;
-mod restore;
 #[cfg(test)]
 mod tests;
-mod transactions;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -28,10 +17,15 @@ use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
-use crate::log::RemovalKind;
+use crate::log::access::{AccessChange, AccessOutcome};
+use crate::log::copies::restore::{Chunk, CopiedLog, RestoreStep, RestoredLog};
 use crate::log::node::replica::{Command, Extent, Replica, Round};
 use crate::log::producers::{Charge, IDLE_TIME, MAX_TABLES_BYTES, ProducerTable};
-use crate::log::{Catalog, LogError, LogId, Offset, StoredFeature, check_batch};
+use crate::log::{
+    Catalog, Change, CursorStatus, Edit, LogError, LogId, LogName, NumberEdit, Offset,
+    ProducerEpoch, RemovalFacts, RemovalKind, SegmentInfo, StoredFeature, TopicChange,
+    TransactionChange, TransactionOutcome, check_batch,
+};
 use crate::service::{Append, Decision, LogRef, NewRecord, Records, ServiceError, TopicRules};
 
 /// The decisions of one leader, until one of its rounds fails.
@@ -317,5 +311,273 @@ impl Decider {
     fn check_range(&mut self, id: LogId, offset: Offset) -> Result<(), LogError> {
         let Extent { first_local: lowest, append_offset: next, .. } = self.tail(id).extent;
         if offset > next { Err(LogError::OutOfRange { offset, lowest, next }) } else { Ok(()) }
+    }
+}
+
+/// Decides the changes of logs, topics, cursors and groups.
+impl Decider {
+    fn change_topic(&mut self, change: &TopicChange) -> Result<Vec<CursorStatus>, LogError> {
+        let plan = self.catalog.plan(change, self.limits.max_logs)?;
+        self.change(&Change::All(plan))
+    }
+
+    /// Decides a change, and returns the cursors that it has set. A rejected change adds no command to the round.
+    fn change(&mut self, change: &Change) -> Result<Vec<CursorStatus>, LogError> {
+        let edits = self.edits_of(change)?;
+        let cursors = change.returned_cursors(&edits);
+        let mut logs = Vec::new();
+        for edit in edits {
+            logs.push(self.push_edit(edit)?);
+        }
+        let status = |(cursor, log)| CursorStatus::of(cursor, self.tail(log).extent.append_offset);
+        Ok(cursors.into_iter().zip(logs).map(status).collect())
+    }
+
+    /// The results of a change, within the leader's limits and the protocols that all members have.
+    fn edits_of(&mut self, change: &Change) -> Result<Vec<Edit>, LogError> {
+        Ok(match change {
+            Change::Create { name, id, settings, .. } => {
+                let max_logs = self.limits.max_logs;
+                let create =
+                    Change::Create { name: name.clone(), id: *id, settings: *settings, max_logs };
+                self.catalog.edits_of(&create)?
+            }
+            Change::Use(feature) => {
+                self.require_feature(*feature)?;
+                self.catalog.edits_of(change)?
+            }
+            Change::Transaction(..) | Change::ForgetAborts(..) => {
+                unreachable!(
+                    "transactions have a request of their own, and each node forgets by itself"
+                )
+            }
+            _ => self.catalog.edits_of(change)?,
+        })
+    }
+
+    /// Adds a result to the round and to the catalog, and returns the id of its log.
+    fn push_edit(&mut self, edit: Edit) -> Result<LogId, LogError> {
+        let log = self.round.push_edit(&self.catalog, edit.clone())?;
+        let deleted = match &edit {
+            Edit::Delete(_) | Edit::Unstage(..) => vec![log],
+            Edit::Replace(logs) => {
+                self.catalog.replaced_by(&Vec::from_iter(logs)).iter().map(|it| it.id).collect()
+            }
+            _ => Vec::new(),
+        };
+        self.catalog.put(edit);
+        for id in deleted {
+            // Only a standalone server's catalog marks its deleted logs.
+            self.catalog.put(Edit::Forget(id));
+            self.tails.remove(&id);
+        }
+        Ok(log)
+    }
+
+    /// Rejects cursors beyond the end of their logs.
+    fn check_cursors(&mut self, change: &Change) -> Result<(), LogError> {
+        let Change::SetCursors(updates) = change else { return Ok(()) };
+        for (name, id, update) in updates {
+            self.catalog.find(name, Some(*id))?;
+            self.check_range(*id, update.offset)?;
+        }
+        Ok(())
+    }
+}
+
+/// Decides the changes of stored rules and users.
+impl Decider {
+    fn change_access(&mut self, change: &AccessChange) -> Result<Vec<AccessOutcome>, LogError> {
+        let evaluation = self.catalog.access().evaluate(change);
+        if evaluation.edits.is_empty() {
+            return Ok(evaluation.outcomes);
+        }
+        // Only the first change has conditions, so that nothing can hold up a revocation.
+        if !self.catalog.uses(StoredFeature::Access)
+            && let Err(reason) = self.check_first_access()
+        {
+            return Ok(change.rejected(&reason));
+        }
+        self.push_edit(Edit::Access(evaluation.edits))?;
+        Ok(evaluation.outcomes)
+    }
+
+    /// Fails unless every member has reported that it uses stored access.
+    fn check_first_access(&self) -> Result<(), String> {
+        let has_flag = |id| {
+            if id == self.consensus.id() {
+                return self.limits.has_stored_access;
+            }
+            let gossip = self.consensus.peer_table.get(id).and_then(|peer| peer.gossip);
+            gossip.is_some_and(|(info, _)| info.has_stored_access)
+        };
+        let members = self.consensus.status().members.into_iter();
+        let lacking = Vec::from_iter(members.filter(|it| !has_flag(it.id)).map(|it| it.name));
+        if lacking.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "the first stored rule or user needs --stored-access on every node, and these haven't reported it: {}",
+            lacking.join(", ")
+        ))
+    }
+}
+
+/// Decides the changes of transactions.
+///
+/// Invariant: the decider's catalog has no aborts. The applier's forgets them as this node saves them, but this copy
+/// is never refreshed, so they would pile up in it.
+impl Decider {
+    /// Returns the id's producer after the change.
+    fn change_transaction(
+        &mut self,
+        id: &str,
+        change: &TransactionChange,
+    ) -> Result<Option<ProducerEpoch>, LogError> {
+        let mut change = change.clone();
+        if let TransactionChange::Join { logs, .. } = &mut change {
+            for (name, log, end) in logs {
+                self.catalog.find(name, Some(*log))?;
+                *end = self.tail(*log).extent.append_offset;
+            }
+        }
+
+        for edit in self.catalog.edits_of_transaction(id, &change)? {
+            let log = self.push_edit(edit.clone())?;
+            match edit {
+                // The log's later appends have to be applied after the join, so they need a command of their own.
+                Edit::Number(_, NumberEdit::Join { .. }) => drop(self.appends.remove(&log)),
+                Edit::Number(
+                    name,
+                    NumberEdit::Close { number, outcome: TransactionOutcome::Abort },
+                ) => {
+                    self.catalog.apply(&Change::ForgetAborts(name, log, vec![number]))?;
+                }
+                _ => {}
+            }
+        }
+
+        Ok(self.catalog.transaction(id).map(|state| state.producer))
+    }
+}
+
+/// Decides the steps of a restore, which `log/copies/restore` explains.
+impl Decider {
+    fn restore(&mut self, step: &RestoreStep) -> Result<(), LogError> {
+        match step {
+            RestoreStep::Begin(logs) => {
+                let plan =
+                    self.catalog.plan_staging(&RestoredLog::entries(logs), self.limits.max_logs)?;
+                self.change(&Change::All(plan)).map(drop)
+            }
+            RestoreStep::Append(name, id, chunk) => self.append_chunk(name, *id, chunk),
+            RestoreStep::Publish(logs) => {
+                self.publish(&RestoredLog::change_to_publish(logs), logs, &[])
+            }
+            RestoreStep::Swap(swap) => self.publish(&swap.change(), &swap.restored(), &swap.live),
+            RestoreStep::Cancel(topics) => {
+                self.change(&Change::All(self.catalog.plan_cancellation(topics))).map(drop)
+            }
+        }
+    }
+
+    fn append_chunk(&mut self, name: &LogName, id: LogId, chunk: &Chunk) -> Result<(), LogError> {
+        self.catalog.find_staged(name, id)?;
+        let extent = chunk.follow(self.tail(id).extent, self.max_record_bytes)?;
+        self.tail(id).extent = extent;
+        let frames = chunk.frames().to_vec().into();
+        let command = if chunk.is_plain() {
+            Command::Append(frames)
+        } else {
+            Command::AppendPack(chunk.head(), frames)
+        };
+        self.round.commands.push((id, command));
+        Ok(())
+    }
+
+    /// Decides a change that publishes `logs`, and deletes the `live` ones.
+    fn publish(
+        &mut self,
+        change: &Change,
+        logs: &[RestoredLog],
+        live: &[CopiedLog],
+    ) -> Result<(), LogError> {
+        let edits = self.catalog.edits_of(change)?;
+        if !self.catalog.has_published(&RestoredLog::entries(logs)) {
+            // The tails have every append that was decided before this, and any later one finds its log replaced.
+            for log in live {
+                log.check_end(self.tail(log.entry.id).extent.append_offset)?;
+            }
+            logs.iter()
+                .try_for_each(|log| log.check_end(self.tail(log.entry.id).extent.append_offset))?;
+            for RestoredLog { entry, offsets, .. } in logs {
+                self.tail(entry.id).extent.first_local = offsets.start;
+                self.round.commands.push((entry.id, Command::Trim(offsets.start)));
+            }
+        }
+        // The applier executes adjacent edits in one step, so all logs appear at once.
+        edits.into_iter().try_for_each(|edit| self.push_edit(edit).map(drop))
+    }
+}
+
+/// Adds the commands that remove or evict a log's oldest records. Both trim the nodes' disks, and differ in whether the
+/// log's start in the catalog moves along.
+impl Decider {
+    fn remove(
+        &mut self,
+        (name, id): &LogRef,
+        kind: RemovalKind,
+        before: Offset,
+        segments: &[SegmentInfo],
+    ) -> Result<Outcome, LogError> {
+        let entry = self.catalog.find(name, Some(*id))?.clone();
+        let extent = self.tail(*id).extent;
+        let facts = RemovalFacts {
+            entry: &entry,
+            segments,
+            first_local: extent.first_local,
+            stable_offset: extent.stable_offset(entry.numbers.stable_limit()),
+            append_offset: extent.append_offset,
+            hold_bytes: self.limits.hold_bytes,
+        };
+        let plan = facts.plan(kind, before)?;
+        plan.warn_if_unread();
+
+        if let Some(deleted_to) = plan.deleted_to.filter(|offset| *offset > plan.old_start) {
+            self.change(&Change::DeleteRecords(name.clone(), *id, deleted_to))?;
+        }
+        if let Some(change) = plan.eviction_change() {
+            self.change(&change)?;
+        }
+        if plan.first_local > extent.first_local {
+            self.tail(*id).extent.first_local = plan.first_local;
+            self.round.commands.push((*id, Command::Trim(plan.first_local)));
+        }
+        if let Some(change) = plan.final_change(plan.start) {
+            self.change(&change)?;
+        }
+        Ok(Outcome::Trimmed(plan.start))
+    }
+}
+
+/// Keeps out of a round what a member with an older protocol would stop at.
+impl Decider {
+    /// Fails with `UpgradeNeeded` if the feature has a gate, and a member hasn't reported that it can read the feature.
+    /// A warning then names those members.
+    fn require_feature(&mut self, feature: StoredFeature) -> Result<(), LogError> {
+        let Some(gate) = feature.gate() else { return Ok(()) };
+        let consensus = &self.consensus;
+        let speaks = |id| consensus.speaks(id, gate.since.protocol());
+        let awaited = consensus.status().members.into_iter().filter(|member| !speaks(member.id));
+        let awaited = Vec::from_iter(awaited.map(|member| member.name));
+        if !awaited.is_empty() && awaited != self.awaited {
+            tracing::warn!(
+                nodes = awaited.join(","),
+                "{}, until these nodes have reported that they are upgraded, and run without --compatible-with",
+                gate.waiting
+            );
+        }
+        self.awaited = awaited;
+        if self.awaited.is_empty() { Ok(()) } else { Err(LogError::UpgradeNeeded) }
     }
 }

@@ -5,6 +5,7 @@
 //! Invariant: every outcome waits until its round is executed here. A rejection or a duplicate may rest on a round that
 //! is never committed.
 
+use std::collections::BTreeMap;
 use std::future::{Future, ready};
 use std::mem;
 use std::pin::pin;
@@ -20,18 +21,18 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::compressor::Compressor;
 use super::config::NodeLimits;
 use super::decider::Decider;
 use super::disk::{Claimant, Disk, Reservation};
 use super::outcome::Outcome;
-use super::pauses::Pauses;
 use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
-use crate::log::LogError;
-use crate::log::copies::restore::RestoreStep;
-use crate::log::node::replica::Growth;
-use crate::log::{Change, GroupChange, TransactionChange};
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::error::StableCode;
+use crate::locks::Mutex;
+use crate::log::copies::restore::{CopiedLog, MAX_PAUSE, RestoreStep};
+use crate::log::node::replica::{Growth, compress_round};
+use crate::log::{CatalogError, Change, GroupChange, LogError, LogId, LogName, TransactionChange};
 use crate::service::vitals::{RequestWait, Waits};
 use crate::service::{Records, ServiceError};
 
@@ -458,6 +459,104 @@ fn deliver(proposals: Vec<Proposal>, outcomes: Result<Vec<Outcome>, ProposeError
     }
 }
 
+// Decides which rounds the leader tries to compress, and compresses them away from the Raft thread.
+//
+// Each attempt that fails doubles the number of rounds until the next one. So records that don't compress cost almost
+// nothing.
+
+/// The most rounds that are skipped after an attempt has failed.
+const MAX_SKIPPED: u32 = 128;
+
+/// The leader's recent luck with compression.
+#[derive(Debug, Default)]
+pub(super) struct Compressor {
+    /// The smallest round that is tried.
+    min_bytes: usize,
+    /// How many rounds were to be skipped after the last attempt, and how many of them are left.
+    backoff: u32,
+    n_left_to_skip: u32,
+}
+
+impl Compressor {
+    pub(super) fn new(min_bytes: usize) -> Compressor {
+        Compressor { min_bytes, ..Compressor::default() }
+    }
+
+    /// Returns the round in the form in which it is replicated and stored.
+    pub(super) async fn compress(&mut self, round: Bytes, consensus: &Consensus) -> Bytes {
+        if !self.count_round(round.len()) || !has_peers(consensus) {
+            return round;
+        }
+        let plain = round.clone();
+        let compressed = spawn_blocking(move || compress_round(&plain)).await.unwrap_or(None);
+        self.note_attempt(compressed.is_some());
+        compressed.map_or(round, Bytes::from)
+    }
+
+    /// Counts a round, and returns whether it is to be tried.
+    fn count_round(&mut self, n_bytes: usize) -> bool {
+        if n_bytes < self.min_bytes {
+            return false;
+        }
+        let is_due = self.n_left_to_skip == 0;
+        self.n_left_to_skip = self.n_left_to_skip.saturating_sub(1);
+        is_due
+    }
+
+    fn note_attempt(&mut self, has_shrunk: bool) {
+        self.backoff = if has_shrunk { 0 } else { (2 * self.backoff).clamp(1, MAX_SKIPPED) };
+        self.n_left_to_skip = self.backoff;
+    }
+}
+
+/// A node that is alone replicates nothing, and writing a round takes it less CPU time than compressing it.
+fn has_peers(consensus: &Consensus) -> bool {
+    consensus.status().members.iter().any(|member| member.id != consensus.id())
+}
+
+// The logs whose appends a leader rejects for a moment, so that `topics restore --replace` can catch up with them.
+//
+// A pause lives only in this node's memory. The next leader knows nothing of it, and no record depends on it.
+
+/// The name of each paused log, and when its pause ends. The name has to match, since permissions go by it.
+#[derive(Debug, Default)]
+pub(crate) struct Pauses(Mutex<BTreeMap<LogId, (LogName, Instant)>>);
+
+impl Pauses {
+    pub(crate) fn check(&self, name: &LogName, id: LogId) -> Result<(), LogError> {
+        if self.0.lock().get(&id).is_some_and(|(log, end)| log == name && Instant::now() < *end) {
+            return Err(CatalogError::TopicPaused { name: name.topic().to_owned() }.into());
+        }
+        Ok(())
+    }
+
+    /// The outcome of a request, if it is an append to a paused log.
+    pub(super) fn rejection(&self, request: &Request) -> Option<Outcome> {
+        let Request::Append { log: (name, id), .. } = request else { return None };
+        self.check(name, *id).err().map(|error| Outcome::Rejected(error.into()))
+    }
+
+    /// Begins a pause after a swap that has found new records and asks for one.
+    ///
+    /// A swap that succeeds pauses the replaced logs, too. Until it is applied, appends still find those. They have to
+    /// fail at once, or a Kafka connection's next batch could reach the new log before their retry does.
+    pub(super) fn update(&self, request: &Request, outcome: &Outcome) {
+        let Request::Restore(RestoreStep::Swap(swap)) = request else { return };
+        let pauses = match outcome {
+            Outcome::Rejected(error) => swap.may_pause && error.code == StableCode::TopicBusy,
+            _ => matches!(outcome, Outcome::Changed(_)),
+        };
+        let now = Instant::now();
+        let mut ends = self.0.lock();
+        ends.retain(|_, (_, end)| now < *end);
+        if pauses {
+            for CopiedLog { entry, .. } in &swap.live {
+                ends.insert(entry.id, (entry.name.clone(), now + MAX_PAUSE));
+            }
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::future::pending;
@@ -572,5 +671,25 @@ mod tests {
         let decided = timeout(Duration::from_secs(10), sequencer.submit(append_request())).await;
         assert!(matches!(decided, Ok(Outcome::NotLeader)), "{decided:?}");
         running.abort();
+    }
+
+    fn n_attempts(compressor: &mut Compressor, n_bytes: usize, has_shrunk: bool) -> usize {
+        let attempt = |_: &u32| {
+            let is_due = compressor.count_round(n_bytes);
+            if is_due {
+                compressor.note_attempt(has_shrunk);
+            }
+            is_due
+        };
+        (0..10_000).filter(attempt).count()
+    }
+
+    #[test]
+    fn rounds_that_are_small_or_do_not_shrink_are_hardly_tried() {
+        let compressor = &mut Compressor::new(100);
+        assert_eq!(n_attempts(compressor, 99, true), 0);
+        assert_eq!(n_attempts(compressor, 100, true), 10_000);
+        assert!((1..100).contains(&n_attempts(compressor, 100, false)));
+        assert!(n_attempts(compressor, 100, true) >= 10_000 - MAX_SKIPPED as usize);
     }
 }

@@ -4,7 +4,6 @@
 //! - `channels`, `keepalive`, `inbound`, `protocol`: connections, their progress, and protocol versions
 //! - `peer_table`: each peer's last gossip and liveness; decides to fence it
 //! - `fencing`: incarnations and fence reasons
-//! - `peer_file`: persists those, and each peer's release
 //! - `local_damage`: local damage, for which peers supply copies
 //! - `leader_causes`: why the latest leaders have become leaders
 
@@ -15,6 +14,5 @@ pub(super) mod keepalive;
 pub(super) mod leader_causes;
 pub(super) mod local_damage;
 pub(super) mod peer;
-mod peer_file;
 pub(super) mod peer_table;
 pub(super) mod protocol;

@@ -1,19 +1,20 @@
 //! The peer table: each peer's last gossip, its release, its liveness, and whether it is fenced.
 
-mod divergence;
-
 use std::collections::{BTreeMap, VecDeque};
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::fencing::{FenceReason, FencingState, Incarnation};
 use super::leader_causes::LeaderCauses;
-use super::peer_file::{self, Release, Remembered};
 use super::protocol::{INCOMPATIBLE, PROTOCOLS, is_compatible, reported_protocol};
+use crate::cluster::runtime::machine::files;
 use crate::locks::Mutex;
 use crate::log;
+use crate::log::fs::Access;
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
 
 /// How long gossip counts as proof that its sender runs. Nodes gossip each second.
@@ -390,7 +391,7 @@ impl PeerTable {
 
     /// Loads the persisted fencing states and releases.
     pub(crate) fn load(&self, file: &Path) {
-        let facts = peer_file::read(file);
+        let facts = read(file);
         let peer = |(id, Remembered { fencing, release })| {
             (id, PeerState { fencing, release, ..PeerState::default() })
         };
@@ -408,7 +409,7 @@ impl PeerTable {
         if saved.facts == facts {
             return;
         }
-        match peer_file::replace(file, &facts) {
+        match replace(file, &facts) {
             Ok(()) => *saved = Saved { facts, has_warned: false },
             Err(_) if saved.has_warned => {}
             Err(error) => {
@@ -417,6 +418,99 @@ impl PeerTable {
             }
         }
     }
+}
+
+/// The peer table's record of divergence: which peers differ from this node, and which nodes are fenced for that.
+impl PeerTable {
+    /// Blocks a peer that has executed something else than this node, so that the two never form a quorum.
+    pub(crate) fn note_diverged(&self, id: u64, name: &str) {
+        let mut all = self.all.lock();
+        if !std::mem::replace(&mut all.entry(id).or_default().has_diverged, true) {
+            tracing::error!(server = name, "{name} and this node have diverged");
+        }
+    }
+
+    /// Whether a peer has executed something else than this node.
+    pub(crate) fn has_diverged(&self, id: u64) -> bool {
+        self.all.lock().get(&id).is_some_and(|peer| peer.has_diverged)
+    }
+
+    /// Fences a node that has diverged from the quorum. Gossip spreads the fence.
+    pub(crate) fn fence_as_diverged(&self, id: u64, name: &str) {
+        self.all.lock().entry(id).or_default().fencing.set_fenced(name, FenceReason::Diverged);
+    }
+
+    pub(crate) fn is_fenced_as_diverged(&self, id: u64) -> bool {
+        self.all.lock().get(&id).is_some_and(|peer| peer.fencing.fence() == Fence::Diverged)
+    }
+}
+
+// The file with what a node remembers of its peers when it restarts. The serialized names are part of the format.
+
+/// What is remembered of one peer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Remembered {
+    #[serde(flatten)]
+    pub(super) fencing: FencingState,
+    #[serde(default)]
+    pub(super) release: Release,
+}
+
+/// The release of proglog that a peer has last reported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Release {
+    /// Empty if the peer has never gossiped.
+    pub(crate) version: String,
+    /// The highest protocol that it speaks; 0 if it has never said so.
+    pub(crate) protocol: u32,
+    /// The incarnation that has named this protocol. A later one may run an older program.
+    pub(super) incarnation: Incarnation,
+}
+
+/// Reads the file, by node ID.
+pub(super) fn read(file: &Path) -> BTreeMap<u64, Remembered> {
+    let peers = match read_all(file) {
+        Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::from),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
+        Err(error) => Err(error),
+    };
+    peers.unwrap_or_else(|error| {
+        let file = file.display();
+        tracing::warn!(%error, "{file} can't be read: restored disks of other nodes may go unnoticed");
+        BTreeMap::new()
+    })
+}
+
+/// Replaces the file by a rename. There is no fsync, which would stall appends each second: after a power loss the file
+/// may be stale or empty, and a restored disk may then go unnoticed.
+pub(super) fn replace(file: &Path, facts: &BTreeMap<u64, Remembered>) -> io::Result<()> {
+    let files = files();
+    let new = file.with_extension("new");
+    match files.remove_file(&new) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let written = files.open(&new, Access::CreateNew)?;
+    let facts = serde_json::to_vec(facts)?;
+    let mut n_written = 0;
+    while n_written < facts.len() {
+        n_written += written.write_at(&facts[n_written..], n_written as u64)?;
+    }
+    files.rename(&new, file)
+}
+
+fn read_all(file: &Path) -> io::Result<Vec<u8>> {
+    let file = files().open(file, Access::Read)?;
+    let mut bytes = vec![0; file.len()? as usize];
+    let mut n_read = 0;
+    while n_read < bytes.len() {
+        match file.read_at(&mut bytes[n_read..], n_read as u64)? {
+            0 => break,
+            n => n_read += n,
+        }
+    }
+    bytes.truncate(n_read);
+    Ok(bytes)
 }
 
 #[cfg(test)]

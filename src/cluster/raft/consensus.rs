@@ -1,35 +1,42 @@
 //! The handle of a running Raft node: start, proposals, read index, log compaction, shutdown.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::future::Future;
+use std::future::{Future, ready};
 use std::io;
-use std::sync::Arc;
+use std::ops::Range;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::Raft;
+use futures_util::{Stream, StreamExt};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ReadPolicy;
-use tokio::sync::{Mutex, watch};
+use openraft::{Instant as _, Raft, ServerState};
+use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use tonic::Status;
 
+use super::messages;
 use super::network::check_quorum::CheckQuorum;
 use super::network::links::Links;
 use super::options::{Timing, options};
 use super::storage::log_store::LogStore;
 use super::storage::shared_log::{SharedLog, Visible};
 use super::storage::state_machine::StateMachine;
-use super::types::{Data, Types, cause_of};
+use super::types::{Data, Types, cause_of, entry_id};
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::cluster::runtime::thread::TaskThread;
-use crate::log::node::replica::{EntryKind, Replica};
+use crate::log::node::replica::{Checkpoint, EntryKind, Replica};
 use crate::log::node::wal::MemberLog;
 use crate::log::{LogError, LogId};
+use crate::wire::peers;
 
 /// How long to wait for the commit of a membership change or a truncation. There may never be a quorum.
 pub(crate) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -240,4 +247,180 @@ impl Consensus {
 
 fn stopped(error: impl Display) -> io::Error {
     io::Error::other(cause_of(&error))
+}
+
+/// A leader, and the term in which it was elected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Leadership {
+    pub(crate) leader: u64,
+    pub(crate) term: u64,
+}
+
+/// Replication progress: the commit index and the peers' match indexes, as this node sees them.
+impl Consensus {
+    /// The last leader that this node followed, or was. It may be gone by now.
+    pub(crate) fn leadership(&self) -> Option<Leadership> {
+        let metrics = self.raft.metrics();
+        let vote = metrics.borrow_watched().vote;
+        let leadership = Leadership { leader: vote.leader_id.voted_for, term: vote.leader_id.term };
+        vote.committed.then_some(leadership)
+    }
+
+    /// One past the commit index, as the leader last announced it. This node may not have that entry yet.
+    pub(crate) fn committed_end(&self) -> u64 {
+        let metrics = self.raft.metrics();
+        let committed = metrics.borrow_watched().cluster_committed;
+        committed.map_or(0, |committed| committed.index + 1)
+    }
+
+    /// Whether this node has entries that aren't known to be committed.
+    pub(crate) fn has_uncommitted(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.last_log_index > metrics.cluster_committed.map(|id| id.index)
+    }
+
+    /// One past each peer's match index; `None` if it has acknowledged nothing. Empty unless this node is the leader.
+    pub(crate) fn matched_ends(&self) -> BTreeMap<u64, Option<u64>> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let others = metrics.replication.iter().flatten();
+        let others = others.filter(|(id, _)| **id != metrics.id);
+        let ends = others.map(|(id, matched)| (*id, matched.map(|last| last.index + 1)));
+        match metrics.state {
+            ServerState::Leader => ends.collect(),
+            _ => BTreeMap::new(),
+        }
+    }
+
+    /// Sends heartbeats now. The next regular one may be seconds away.
+    pub(crate) async fn trigger_heartbeat(&self) {
+        // The trigger fails only if Raft has stopped, and then this node isn't the leader.
+        let _ = self.raft.trigger().heartbeat().await;
+    }
+
+    /// This leader, and the peers that have responded since `begun` and have all entries before `end`.
+    pub(crate) fn ready_members(&self, begun: Instant, end: u64) -> BTreeSet<u64> {
+        let matched = self.matched_ends().into_iter().filter(|(_, has)| *has >= Some(end));
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let responses = |id: &u64| {
+            let responded =
+                metrics.heartbeat.as_ref().and_then(|responses| responses.get(id)?.as_ref());
+            responded.is_some_and(|responded| responded.elapsed() < begun.elapsed())
+        };
+        let others = matched.map(|(id, _)| id).filter(responses);
+        others.chain([metrics.id]).collect()
+    }
+}
+
+/// How many responses may wait to be sent.
+const MAX_RESPONSES: usize = 16;
+
+/// Handles incoming Raft RPCs: AppendEntries, votes, snapshot installation and leadership transfer.
+impl Consensus {
+    pub(crate) async fn append_entries(
+        &self,
+        request: peers::AppendEntriesRequest,
+    ) -> Result<peers::AppendEntriesResponse, Status> {
+        let appended = self.raft.append_entries(messages::to_append(request)?).await;
+        appended.map(messages::from_appended).map_err(stopped_status)
+    }
+
+    /// Pipelined `append_entries`. The first rejected request ends the responses, with its error.
+    pub(crate) fn append_all(
+        &self,
+        requests: impl Stream<Item = Result<peers::AppendEntriesRequest, Status>> + Send + 'static,
+    ) -> mpsc::Receiver<Result<peers::AppendEntriesResponse, Status>> {
+        let rejection = Arc::new(OnceLock::new());
+        let rejected = Arc::clone(&rejection);
+        let requests = requests.scan(rejected, |rejected, request| {
+            let request = request.and_then(messages::to_append);
+            ready(request.map_err(|status| rejected.set(status)).ok())
+        });
+        let (sender, responses) = mpsc::channel(MAX_RESPONSES);
+        let raft = self.raft.clone();
+        self.spawn(async move {
+            let mut appended = pin!(raft.stream_append(requests));
+            while let Some(response) = appended.next().await {
+                let response = response.map(messages::from_appended);
+                if sender.send(response.map_err(stopped_status)).await.is_err() {
+                    return;
+                }
+            }
+            if let Some(status) = rejection.get() {
+                let _ = sender.send(Err(status.clone())).await;
+            }
+        });
+        responses
+    }
+
+    pub(crate) async fn vote(
+        &self,
+        request: peers::VoteRequest,
+    ) -> Result<peers::VoteResponse, Status> {
+        let is_pre_vote = request.is_pre_vote;
+        let own = self.raft.metrics().borrow_watched().vote;
+        let request = messages::to_vote_request(request, own)?;
+        let voted = if is_pre_vote {
+            self.raft.pre_vote(request).await
+        } else {
+            self.raft.vote(request).await
+        };
+        voted.map(messages::from_vote_response).map_err(stopped_status)
+    }
+
+    /// Installs a snapshot whose records have been copied.
+    pub(crate) async fn install_snapshot(
+        &self,
+        vote: Option<peers::RaftVote>,
+        checkpoint: Arc<Checkpoint>,
+    ) -> Result<peers::RaftVote, Status> {
+        let vote = messages::to_vote(vote)?;
+        let snapshot = messages::snapshot(checkpoint).map_err(|error| {
+            Status::invalid_argument(format!("the snapshot can't be installed: {error}"))
+        })?;
+        let installed = self.raft.install_full_snapshot(vote, snapshot).await;
+        installed.map(|response| messages::from_vote(&response.vote)).map_err(stopped_status)
+    }
+
+    /// Entries for a peer whose own copy is damaged: committed ones, or else the first one if it has `term`.
+    pub(crate) async fn copies(
+        &self,
+        range: Range<u64>,
+        term: Option<u64>,
+    ) -> Result<peers::Entries, Status> {
+        let committed_end = self.wal().committed().map_or(0, |committed| committed.index + 1);
+        let end = self.wal().last().map_or(0, |last| last.index + 1);
+        let range =
+            range.start..range.end.min(end).min(committed_end.max(range.start.saturating_add(1)));
+        let missing = || Status::not_found("these entries aren't there yet");
+        if range.is_empty() {
+            return Err(missing());
+        }
+        let entries =
+            self.log.read(range).await.map_err(|error| Status::data_loss(error.to_string()))?;
+        let mut ids = entries.iter().map(|entry| entry_id(entry.log_id));
+        if ids.any(|id| id.index >= committed_end && Some(id.term) != term) {
+            return Err(missing());
+        }
+        let entries = entries.into_iter().map(messages::from_entry).collect::<Result<_, _>>()?;
+        Ok(peers::Entries { entries })
+    }
+
+    pub(crate) async fn handle_leadership_transfer(
+        &self,
+        request: peers::LeadershipTransferRequest,
+    ) -> Result<peers::LeadershipTransferResponse, Status> {
+        let term = request.vote.unwrap_or_default().term;
+        self.peer_table.leader_causes.note_transfer(term, request.successor, request.cause());
+        let request = messages::to_transfer(request)?;
+        let accepted =
+            self.raft.handle_transfer_leader(request).await.map_err(stopped_status)?.is_ok();
+        Ok(peers::LeadershipTransferResponse { accepted })
+    }
+}
+
+fn stopped_status(error: impl Display) -> Status {
+    Status::unavailable(cause_of(&error))
 }

@@ -91,3 +91,17 @@ fn members_are_read_as_they_were_written_and_no_cut_list_is_read() {
         decode(&bytes[..n_bytes]).expect_err("a part of the list");
     }
 }
+
+// Reads and creates an encoded membership, for offline operations.
+
+/// The encoded membership of a single-node cluster.
+pub(crate) fn list_of_one(id: u64, peer: Peer) -> Vec<u8> {
+    let members = Membership::new(vec![BTreeSet::from([id])], BTreeMap::from([(id, peer)]));
+    encode(&members.expect("the voter is a member"))
+}
+
+/// The nodes of an encoded membership, by ID.
+pub(crate) fn read_list(members: &[u8]) -> io::Result<BTreeMap<u64, Peer>> {
+    let members = decode(members)?;
+    Ok(members.nodes().map(|(id, peer)| (*id, peer.clone())).collect())
+}

@@ -7,7 +7,7 @@ use futures_util::{Stream, StreamExt};
 use tonic::Streaming;
 use tracing::Instrument;
 
-use super::in_flight::OutcomeFuture;
+use super::forward::OutcomeFuture;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;

@@ -1,6 +1,6 @@
 //! The requests of this node's clients that need another node.
 //!
-//! - `router`, `forward`, `in_flight`: forward appends and changes of the catalog to the leader, in order
+//! - `router`, `forward`: forward appends and changes of the catalog to the leader, in order
 //! - `forwarded`: the leader's end of that
 //! - `change_router`: forwards membership changes and leadership transfers
 //! - `read_index`: linearizable reads
@@ -11,7 +11,6 @@ pub(super) mod bucket;
 pub(super) mod change_router;
 pub(super) mod forward;
 pub(super) mod forwarded;
-pub(super) mod in_flight;
 pub(super) mod peer_copy;
 pub(super) mod read_index;
 pub(super) mod router;

@@ -13,8 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tracing::Span;
 
-use super::forward::Forward;
-use super::in_flight::{InFlight, OutcomeFuture};
+use super::forward::{Forward, InFlight, OutcomeFuture};
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;

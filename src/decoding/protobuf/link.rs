@@ -4,19 +4,20 @@
 //!
 //! Further files can be added, which the schema doesn't import. They supply extensions, and the types in an `Any`.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 
 use prost_reflect::prost_types::field_descriptor_proto::Type;
+use prost_reflect::prost_types::{FieldDescriptorProto, FileDescriptorProto};
+use protox::file::{FileResolver, GoogleFileResolver};
 
-use super::built_in;
 use super::file::{Declared, Enum, Field, FieldKind, Message, ProtoFile, TypeName, qualified};
 use crate::decoding::error::{DecodeError, Result, invalid};
 use crate::decoding::limits::{Lookups, MAX_REFERENCES};
 
 /// All built-in files. An `Any` may hold their types without an import.
 pub(super) static BUILT_IN: LazyLock<ProtoSchema> = LazyLock::new(|| {
-    let files = Vec::from_iter(built_in::FILES.clone());
+    let files = Vec::from_iter(FILES.clone());
     ProtoSchema::link(files, &|_| Ok(None)).expect("the built-in files are complete")
 });
 
@@ -318,7 +319,7 @@ impl ProtoSchema {
 
 /// Protobuf's own files can't be replaced. The other built-in files can.
 fn imported(name: &str, import: Import<'_>) -> Result<Option<Arc<ProtoFile>>> {
-    let built_in = || built_in::FILES.get(name).cloned();
+    let built_in = || FILES.get(name).cloned();
     if name.starts_with("google/protobuf/")
         && let Some(file) = built_in()
     {
@@ -334,4 +335,123 @@ fn meanings<'a>(package: &'a str, name: &'a str) -> impl Iterator<Item = String>
         |scope: &&'a str| (!scope.is_empty()).then(|| scope.rsplit_once('.').unwrap_or_default().0);
     std::iter::successors(Some(innermost), outer)
         .map(|scope| qualified(scope, name.trim_start_matches('.')))
+}
+
+// The files that registries know themselves, so that a schema imports them without a reference.
+//
+// Files that only define options, such as `confluent/meta.proto`, aren't here, since no record needs them. The
+// names and numbers of the fields are those that googleapis and Confluent's schema registry have published.
+
+/// The files below `google/protobuf`, which `protox` has.
+const WELL_KNOWN: [&str; 12] = [
+    "any",
+    "api",
+    "compiler/plugin",
+    "descriptor",
+    "duration",
+    "empty",
+    "field_mask",
+    "source_context",
+    "struct",
+    "timestamp",
+    "type",
+    "wrappers",
+];
+
+const DECIMAL: &str = "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }";
+
+/// The name and the messages of each other file.
+const COMMON: [(&str, &str); 20] = [
+    ("confluent/type/decimal", DECIMAL),
+    // Python's client has used this name, with the same package.
+    ("confluent/types/decimal", DECIMAL),
+    ("confluent/type/variant", "message Variant { bytes metadata = 1; bytes value = 2; }"),
+    (
+        "google/type/calendar_period",
+        "enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3; MONTH = 4;
+         QUARTER = 5; HALF = 6; YEAR = 7; }",
+    ),
+    (
+        "google/type/color",
+        "import 'google/protobuf/wrappers.proto';
+         message Color { float red = 1; float green = 2; float blue = 3; google.protobuf.FloatValue alpha = 4; }",
+    ),
+    ("google/type/date", "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }"),
+    (
+        "google/type/datetime",
+        "import 'google/protobuf/duration.proto';
+         message DateTime { int32 year = 1; int32 month = 2; int32 day = 3; int32 hours = 4; int32 minutes = 5;
+         int32 seconds = 6; int32 nanos = 7;
+         oneof time_offset { google.protobuf.Duration utc_offset = 8; TimeZone time_zone = 9; } }
+         message TimeZone { string id = 1; string version = 2; }",
+    ),
+    (
+        "google/type/dayofweek",
+        "enum DayOfWeek { DAY_OF_WEEK_UNSPECIFIED = 0; MONDAY = 1; TUESDAY = 2; WEDNESDAY = 3; THURSDAY = 4;
+         FRIDAY = 5; SATURDAY = 6; SUNDAY = 7; }",
+    ),
+    ("google/type/decimal", "message Decimal { string value = 1; }"),
+    ("google/type/expr", "message Expr { string expression = 1; string title = 2; string description = 3; string location = 4; }"),
+    ("google/type/fraction", "message Fraction { int64 numerator = 1; int64 denominator = 2; }"),
+    (
+        "google/type/interval",
+        "import 'google/protobuf/timestamp.proto';
+         message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }",
+    ),
+    ("google/type/latlng", "message LatLng { double latitude = 1; double longitude = 2; }"),
+    ("google/type/localized_text", "message LocalizedText { string text = 1; string language_code = 2; }"),
+    (
+        "google/type/money",
+        "message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }",
+    ),
+    (
+        "google/type/month",
+        "enum Month { MONTH_UNSPECIFIED = 0; JANUARY = 1; FEBRUARY = 2; MARCH = 3; APRIL = 4; MAY = 5; JUNE = 6;
+         JULY = 7; AUGUST = 8; SEPTEMBER = 9; OCTOBER = 10; NOVEMBER = 11; DECEMBER = 12; }",
+    ),
+    ("google/type/phone_number", "message PhoneNumber { message ShortCode { string region_code = 1; string number = 2; }
+         oneof kind { string e164_number = 1; ShortCode short_code = 2; } string extension = 3; }"),
+    (
+        "google/type/postal_address",
+        "message PostalAddress { int32 revision = 1; string region_code = 2; string language_code = 3;
+         string postal_code = 4; string sorting_code = 5; string administrative_area = 6; string locality = 7;
+         string sublocality = 8; repeated string address_lines = 9; repeated string recipients = 10;
+         string organization = 11; }",
+    ),
+    ("google/type/quaternion", "message Quaternion { double x = 1; double y = 2; double z = 3; double w = 4; }"),
+    (
+        "google/type/timeofday",
+        "message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }",
+    ),
+];
+
+/// All files, by the names with which they are imported.
+pub(super) static FILES: LazyLock<BTreeMap<String, Arc<ProtoFile>>> = LazyLock::new(|| {
+    let well_known = WELL_KNOWN.iter().map(|name| {
+        let name = format!("google/protobuf/{name}.proto");
+        let file = GoogleFileResolver::new().open_file(&name).expect("protox has the file");
+        (name, ProtoFile::new(&updated(file.file_descriptor_proto().clone())))
+    });
+    let common = COMMON.iter().map(|(path, messages)| {
+        let owner = path.split('/').next().unwrap_or_default();
+        let text = format!("syntax = 'proto3'; package {owner}.type; {messages}");
+        (format!("{path}.proto"), ProtoFile::parse(path, &text))
+    });
+    let all = well_known.chain(common);
+    all.map(|(name, file)| (name, Arc::new(file.expect("a built-in file is valid")))).collect()
+});
+
+/// Adds the field that Protobuf has given to two of its messages since `protox` has copied them.
+fn updated(mut file: FileDescriptorProto) -> FileDescriptorProto {
+    let edition = FieldDescriptorProto {
+        name: Some("edition".to_owned()),
+        number: Some(8),
+        r#type: Some(Type::String.into()),
+        ..FieldDescriptorProto::default()
+    };
+    for message in file.message_type.iter_mut().filter(|it| matches!(it.name(), "Api" | "Method")) {
+        message.field.retain(|field| field.number != edition.number);
+        message.field.push(edition.clone());
+    }
+    file
 }

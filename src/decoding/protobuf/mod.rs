@@ -5,7 +5,6 @@
 //! The descriptor pools of `prost-reflect` aren't used. They can't share a file, so each schema would compile and hold
 //! all its imports again, and they reject schemas that registries and `protoc` accept.
 
-mod built_in;
 mod file;
 mod indexes;
 mod link;

@@ -4,9 +4,6 @@
 //! Invariant: lookups never wait for a sync. They show a change of this process only once it is durable, or if it has
 //! failed and stays in the file all the same, because the next start would find it there.
 
-#[cfg(feature = "program")]
-mod scrub;
-
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -29,6 +26,8 @@ use crate::log::format::item::FileKind;
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{Access, DirLock, LockKind, StorageFile};
+#[cfg(feature = "program")]
+use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
 use crate::log::types::{CatalogError, LogError, LogId};
 
 /// How long a change waits for other processes' changes, and how often it tries the lock.
@@ -434,5 +433,27 @@ impl Drop for LockedCatalog<'_> {
         let mut seen = self.file.seen.lock();
         seen.is_frozen = false;
         self.file.publish(&mut seen, self.version.take());
+    }
+}
+
+// The scrub of the catalog. A server reads the file only when it is replaced or grows, so it misses damage in place.
+
+#[cfg(feature = "program")]
+impl CatalogFile {
+    /// Writes the catalog anew if its file is damaged. Fails like [`CatalogFile::load`] if the file was also replaced
+    /// or removed: another process may have changed it first, so the catalog in memory may be outdated.
+    pub(crate) fn scrub(&self) -> Result<Option<FileFault>, LogError> {
+        // A transaction would create the folder `logs/` only to lock it.
+        if self.refresh(&mut self.seen.lock())?.is_none() {
+            return Ok(None);
+        }
+        let mut transaction = self.begin()?;
+        let Some(was_torn) = transaction.version.as_ref().map(|version| version.is_torn) else {
+            return Ok(None);
+        };
+        let is_right =
+            |bytes: &[u8]| tail::replay(bytes).is_ok_and(|replayed| replayed.is_torn == was_torn);
+        let catalog = transaction.catalog();
+        rewrite_if_damaged(&self.path(), is_right, || transaction.write(catalog, None))
     }
 }

@@ -1,10 +1,13 @@
-//! The folder `logs/`, which has the catalog and a directory `NAME@ID` for each named log.
+//! The folder `logs/`, which has the catalog, a directory `NAME@ID` for each named log, and a few files beside them.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use crate::log::system::dir::{LOGS_DIR, LogDir};
+use super::change::Change;
+use crate::log::format::item::FileKind;
+use crate::log::raft::RaftDir;
+use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LOGS_DIR, LogDir};
 use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
@@ -150,4 +153,228 @@ fn has_had_records(dir: &LogDir) -> Result<bool, LogError> {
 
 fn prefix_of(name: &LogName) -> &str {
     &name.as_str()[..name.as_str().len().min(MAX_PREFIX_BYTES)]
+}
+
+/// The only mark of a copy, in which it also states its time. `backup-id` is none: a backup that was served keeps it.
+pub(in crate::log) const AS_OF_FILE: &str = "as-of";
+
+/// An empty file, which tells a backup that has got a writer of its own from one that an older version has made. Neither
+/// has a time, but only the first is as new as its records.
+const SERVED_FILE: &str = "served";
+
+/// Whether a folder has a file of this name, or may have one that can't be examined.
+fn may_have(dir: &LogDir, name: &str) -> bool {
+    let is_missing = |kind| matches!(kind, ErrorKind::NotFound | ErrorKind::NotADirectory);
+    !dir.fs.is_dir(&dir.path.join(name)).is_err_and(|error| is_missing(error.kind()))
+}
+
+/// The files in `logs/` that tell a copy from a directory with a writer of its own.
+impl LogsFolder {
+    pub(in crate::log) fn has_copy_time(&self) -> bool {
+        may_have(&self.dir, AS_OF_FILE)
+    }
+
+    pub(in crate::log) fn is_of_kafka(&self) -> bool {
+        may_have(&self.root, KAFKA_SOURCE_FILE)
+    }
+
+    fn was_backup(&self) -> bool {
+        may_have(&self.root, BACKUP_ID_FILE) || self.is_of_kafka()
+    }
+
+    /// Whether `backup` has written the directory, and it hasn't had a writer of its own.
+    pub(in crate::log) fn is_unserved_backup(&self) -> bool {
+        self.was_backup() && !may_have(&self.dir, SERVED_FILE)
+    }
+
+    /// Fails for a copy that has to be promoted before it gets a writer. That writer's retention could remove records
+    /// which only a backup has, and its records could get offsets which the source has given out.
+    pub(in crate::log) fn check_promoted(&self) -> Result<(), LogError> {
+        if !self.has_copy_time()
+            || may_have(&self.dir, FileKind::Promoted.name())
+            || RaftDir::reject_member(&self.root).is_err()
+        {
+            return Ok(());
+        }
+        Err(LogError::UnpromotedCopy { dir: self.root.path.clone(), is_backup: self.was_backup() })
+    }
+
+    /// Forgets that a backup has had a writer, once a run continues it.
+    pub(in crate::log) fn forget_served(&self) -> Result<(), LogError> {
+        self.dir.remove_if_there(&self.dir.path.join(SERVED_FILE))
+    }
+
+    /// Removes the mark of a copy durably, if it is there.
+    pub(in crate::log) fn remove_copy_time(&self) -> Result<(), LogError> {
+        if !self.has_copy_time() {
+            return Ok(());
+        }
+        self.dir.remove_if_there(&self.dir.path.join(AS_OF_FILE))?;
+        self.dir.sync()
+    }
+
+    /// Notes durably that the directory has a writer of its own, if it was a copy.
+    pub(in crate::log) fn end_copy(&self) -> Result<(), LogError> {
+        self.remove_copy_time()?;
+        if self.is_unserved_backup() {
+            // A full disk must not stop a server. Without the file, backups of this directory merely have no time.
+            let _ = self.replace_file(SERVED_FILE, &[]);
+        }
+        Ok(())
+    }
+}
+
+const FILE: &str = "deleted-logs";
+
+/// How many ids stay when the file is shortened.
+const N_KEPT: usize = 20_000;
+
+/// The file is shortened when it has more ids than this.
+const MAX_IDS: usize = N_KEPT + 1000;
+
+/// All lines have this length, so a torn one never spoils the next.
+const LINE_BYTES: usize = 17;
+
+fn lines(ids: &[LogId]) -> String {
+    ids.iter().map(|id| format!("{id}\n")).collect()
+}
+
+fn parse_line(line: &[u8]) -> Option<LogId> {
+    LogId::parse(str::from_utf8(line).ok()?.strip_suffix('\n')?)
+}
+
+/// The file `logs/deleted-logs`, which has the ids of the last logs that users have deleted or replaced.
+///
+/// A catalog also lacks a log after a restore, a snapshot of the file system, or damage. So `backup --prune` deletes a
+/// copy only if its id is in this file. An id that is missing merely keeps that copy, so the file isn't synced, and a
+/// failure to write it stops nothing.
+impl LogsFolder {
+    /// Writes down that a user has deleted these logs. The deletion has to be durable.
+    pub(in crate::log) fn note_deleted(&self, ids: &[LogId]) {
+        if !ids.is_empty()
+            && let Err(error) = self.append_deleted(ids)
+        {
+            tracing::warn!(%error, "`backup --prune` will keep the copies of the deleted logs");
+        }
+    }
+
+    /// Like [`LogsFolder::note_deleted`], for the logs that these changes have deleted.
+    pub(in crate::log) fn note_deleted_by(&self, changes: &[Change]) {
+        let ids = changes.iter().filter_map(|change| match change {
+            Change::Delete { id, .. } => Some(*id),
+            _ => None,
+        });
+        self.note_deleted(&Vec::from_iter(ids));
+    }
+
+    /// Returns the `ids` that the file lists as deleted.
+    pub(in crate::log) fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, LogError> {
+        let deleted = BTreeSet::from_iter(self.read_deleted()?);
+        Ok(ids.iter().copied().filter(|id| deleted.contains(id)).collect())
+    }
+
+    /// Durably drops the ids of logs that are about to return, since their deletion says nothing about a later absence.
+    pub(in crate::log) fn forget_deleted(&self, ids: &BTreeSet<LogId>) -> Result<(), LogError> {
+        let mut deleted = self.read_deleted()?;
+        let n_before = deleted.len();
+        deleted.retain(|id| !ids.contains(id));
+        if deleted.len() == n_before { Ok(()) } else { self.replace_deleted(&deleted) }
+    }
+
+    fn deleted_path(&self) -> PathBuf {
+        self.dir.path.join(FILE)
+    }
+
+    fn append_deleted(&self, ids: &[LogId]) -> Result<(), LogError> {
+        let path = self.deleted_path();
+        let file = match self.dir.open_unshared(&path) {
+            Err(error) if error.is_not_found() => self.dir.open_file(&path, Access::CreateNew)?,
+            opened => opened?,
+        };
+        let failed = |error| LogError::io("write", &path, error);
+        let n_lines = file.len().map_err(failed)? / LINE_BYTES as u64;
+        if n_lines + ids.len() as u64 <= MAX_IDS as u64 {
+            let position = n_lines * LINE_BYTES as u64;
+            return fs::write_full(&*file, lines(ids).as_bytes(), position).map_err(failed);
+        }
+
+        let mut all = self.read_deleted()?;
+        all.extend(ids);
+        self.replace_deleted(&all[all.len().saturating_sub(N_KEPT)..])
+    }
+
+    fn replace_deleted(&self, ids: &[LogId]) -> Result<(), LogError> {
+        let text = lines(ids);
+        let path = self.deleted_path();
+        self.dir.replace_file(&path, |file| fs::write_full(&**file, text.as_bytes(), 0)).map(drop)
+    }
+
+    /// The ids in the file, oldest first. Damaged lines are skipped.
+    fn read_deleted(&self) -> Result<Vec<LogId>, LogError> {
+        if !self.exists()? {
+            return Ok(Vec::new());
+        }
+        let path = self.deleted_path();
+        let file = match self.dir.open_file(&path, Access::Read) {
+            Err(error) if error.is_not_found() => return Ok(Vec::new()),
+            opened => opened?,
+        };
+        let mut bytes = vec![0; MAX_IDS * LINE_BYTES];
+        let n_read = fs::read_full(&*file, &mut bytes, 0);
+        let n_read = n_read.map_err(|error| LogError::io("read", &path, error))?;
+        Ok(bytes[..n_read].chunks(LINE_BYTES).filter_map(parse_line).collect())
+    }
+}
+
+#[cfg(test)]
+#[cfg(not(feature = "shuttle"))]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::log::system::dir::LogDir;
+    use crate::log::system::fs::OsFileSystem;
+    use crate::log::system::simulated::random::Random;
+
+    fn folder_in(dir: &tempfile::TempDir) -> LogsFolder {
+        let folder = LogsFolder::of(&LogDir::open(Arc::new(OsFileSystem), dir.path()).unwrap());
+        folder.create(&folder.dir).unwrap();
+        folder
+    }
+
+    #[test]
+    fn the_file_has_a_line_for_each_id() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = folder_in(&dir);
+        folder.note_deleted(&[LogId(0x5c0d_2e35_bba7_c08a)]);
+        folder.note_deleted(&[LogId(0xa1)]);
+        let golden = include_bytes!("../../../tests/data/deleted-logs");
+        assert_eq!(std::fs::read(folder.deleted_path()).unwrap(), golden);
+    }
+
+    #[test]
+    fn the_last_ids_stay_and_the_file_does_not_grow() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = folder_in(&dir);
+        let ids = Vec::from_iter((1..=50_000).map(LogId));
+        ids.chunks(700).for_each(|ids| folder.note_deleted(ids));
+        let found = folder.deleted_among(&ids).unwrap();
+        assert!((N_KEPT..=MAX_IDS).contains(&found.len()) && ids.ends_with(&found));
+    }
+
+    #[test]
+    fn random_bytes_and_a_torn_line_neither_name_a_log_nor_hide_the_next() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = folder_in(&dir);
+        let random = &mut Random::new(1);
+        for n_bytes in 0..200 {
+            let noise = Vec::from_iter((0..n_bytes).map(|_| random.number() as u8));
+            let torn = &b"00000000000000a1\n"[..n_bytes % LINE_BYTES];
+            for old in [&noise[..], torn] {
+                std::fs::write(folder.deleted_path(), old).unwrap();
+                folder.note_deleted(&[LogId(7)]);
+                assert_eq!(folder.read_deleted().unwrap(), [LogId(7)]);
+            }
+        }
+    }
 }

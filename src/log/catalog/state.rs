@@ -2,22 +2,15 @@
 //!
 //! All collections are persistent: a copy shares them, and a change copies only the path to what it touches.
 
-mod bucket;
-mod groups;
-mod marks;
-mod replacement;
+pub(super) mod groups;
 mod rules;
-mod staging;
-mod transaction_rules;
 mod transaction_table;
-mod transactions;
 
 use std::ops::Bound;
 use std::sync::Arc;
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use self::marks::Marks;
 use self::transaction_table::TransactionTable;
 use super::access::StoredAccess;
 use super::baseline::Baselines;
@@ -26,10 +19,14 @@ use super::change::Edit;
 use super::cursor::Cursor;
 use super::definition::{Definition, TimeRules};
 use super::entry::LogEntry;
-use super::feature::{FeatureSet, StoredFeature};
+use super::feature::{FeatureSet, GATES, StoredFeature};
 use super::members::GENERATION_FLOOR;
+use super::release::Release;
 use super::settings::LogSettings;
-use crate::log::types::{CatalogError, LogId, LogName, Offset};
+use crate::log::catalog::transaction::{ProducerEpoch, TransactionState};
+use crate::log::transactions::{NumberEdit, Numbers};
+use crate::log::types::{CatalogError, LogId, LogName, Offset, TransactionError};
+use transaction_table::state_bytes;
 
 /// The default limit on the number of named logs.
 pub(crate) const DEFAULT_MAX_LOGS: u64 = 10_000;
@@ -234,7 +231,7 @@ impl Catalog {
         self.deleted.insert_mut(id);
     }
 
-    pub(super) fn unmark_deleted(&mut self, id: LogId) {
+    fn unmark_deleted(&mut self, id: LogId) {
         self.deleted.remove_mut(&id);
     }
 
@@ -441,6 +438,208 @@ fn group_bytes(name: &str, state: Option<&Arc<[u8]>>) -> u64 {
 
 fn cursor_bytes(cursor: &Cursor) -> u64 {
     BYTES_PER_CURSOR + (cursor.name.len() + cursor.note.len()) as u64
+}
+
+// The index of marked cursors, by which a group's topics are found without looking at any cursor.
+
+/// For each group, the number of its marked cursors in each topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Marks(RedBlackTreeMapSync<Box<str>, RedBlackTreeMapSync<Box<str>, u64>>);
+
+impl Marks {
+    fn has(&self, group: &str, topic: &str) -> bool {
+        self.0.get(group).is_some_and(|topics| topics.contains_key(topic))
+    }
+
+    fn topics(&self, group: &str) -> impl Iterator<Item = &str> {
+        self.0.get(group).into_iter().flat_map(|topics| topics.keys()).map(|topic| &**topic)
+    }
+
+    /// The first group whose name is greater than `name`.
+    fn group_after(&self, name: &str) -> Option<&str> {
+        let mut later = self.0.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
+        later.next().map(|(name, _)| &**name)
+    }
+
+    /// Counts a cursor, if it is marked.
+    fn add(&mut self, log: &LogName, cursor: &Cursor) {
+        if cursor.is_group {
+            self.count(&cursor.name, log.topic(), 1);
+        }
+    }
+
+    fn remove(&mut self, log: &LogName, cursor: &Cursor) {
+        if cursor.is_group {
+            self.count(&cursor.name, log.topic(), -1);
+        }
+    }
+
+    fn count(&mut self, group: &str, topic: &str, change: i64) {
+        let mut topics = self.0.get(group).cloned().unwrap_or_default();
+        match topics.get(topic).copied().unwrap_or(0).saturating_add_signed(change) {
+            0 => drop(topics.remove_mut(topic)),
+            n_cursors => topics.insert_mut(topic.into(), n_cursors),
+        }
+        if topics.is_empty() {
+            self.0.remove_mut(group);
+        } else {
+            self.0.insert_mut(group.into(), topics);
+        }
+    }
+}
+
+/// Lookups of a catalog's transactions, and changes to which no rule applies.
+impl Catalog {
+    pub(crate) fn transaction(&self, id: &str) -> Option<&TransactionState> {
+        self.transactions.get(id)
+    }
+
+    /// The transactional ids that are greater than `after`, sorted.
+    pub(crate) fn transactions_after<'a>(
+        &'a self,
+        after: &str,
+    ) -> impl Iterator<Item = (&'a str, &'a TransactionState)> + use<'a> {
+        self.transactions.after(after)
+    }
+
+    /// The ids that have an open transaction, sorted.
+    pub(crate) fn open_transactions(&self) -> impl Iterator<Item = (&str, &TransactionState)> {
+        self.transactions.open()
+    }
+
+    pub(crate) fn n_transactional_ids(&self) -> u64 {
+        self.transactions.len()
+    }
+
+    /// Whether a producer has used a transactional id in this directory. The ids that a backup has copied don't count.
+    pub(crate) fn has_own_transactional_ids(&self) -> bool {
+        self.transactions_after("").any(|(_, state)| !state.producer.is_retired())
+    }
+
+    /// The ids without an open transaction that were last used before this Unix time, the longest idle one first.
+    pub(crate) fn idle_ids(&self, before_us: u64) -> impl Iterator<Item = &str> {
+        self.transactions.idle_before(before_us)
+    }
+
+    /// The state of an id, unless the producer isn't its current instance.
+    pub(crate) fn check_producer(
+        &self,
+        id: &str,
+        producer: ProducerEpoch,
+    ) -> Result<&TransactionState, CatalogError> {
+        let knows = |state: &&TransactionState| {
+            state.producer.id == producer.id
+                || state.retired_producer() == Some(ProducerEpoch::retired(producer.id))
+        };
+        match self.transaction(id).filter(knows) {
+            Some(state) if state.producer == producer => Ok(state),
+            Some(_) => Err(TransactionError::Fenced.into()),
+            None => Err(TransactionError::UnknownProducer.into()),
+        }
+    }
+
+    /// Whether a timeout has fenced this producer, and no other one has started with its id since.
+    pub(crate) fn has_timed_out(&self, id: &str, producer: ProducerEpoch) -> bool {
+        self.transaction(id).is_some_and(|state| state.has_timed_out(producer))
+    }
+
+    /// The number that a producer's open transaction has in a log.
+    pub(crate) fn number_in(
+        &self,
+        id: &str,
+        producer: ProducerEpoch,
+        log: &LogName,
+        log_id: LogId,
+    ) -> Result<u64, CatalogError> {
+        let open = self.check_producer(id, producer)?.open.as_ref();
+        match open.and_then(|open| open.logs.get(log)) {
+            Some((joined, number)) if *joined == log_id => Ok(*number),
+            _ => Err(TransactionError::NotOpen.into()),
+        }
+    }
+
+    pub(crate) fn has_pending_cursor(&self, group: &str, log: &LogName) -> bool {
+        self.transactions.has_pending(group, Some(log))
+    }
+
+    pub(crate) fn has_pending_cursors(&self, group: &str) -> bool {
+        self.transactions.has_pending(group, None)
+    }
+
+    /// Makes this copy drop a log's aborts whenever its numbers change. A leader's decider never learns that they were
+    /// saved, so they would pile up in its copy.
+    pub(crate) const fn forget_all_aborts(&mut self) {
+        self.discards_aborts = true;
+    }
+
+    pub(in crate::log) fn put_transaction(
+        &mut self,
+        id: &str,
+        state: Option<Arc<TransactionState>>,
+    ) {
+        self.n_bytes += state_bytes(id, state.as_deref());
+        self.n_bytes -= state_bytes(id, self.transaction(id));
+        self.transactions.put(id, state);
+    }
+
+    /// Gives a catalog without transactional ids those of another one. They are shared, not copied.
+    fn with_transactions_of(mut self, other: &Catalog) -> Catalog {
+        self.transactions = other.transactions.clone();
+        self.n_bytes += self.transactions.n_bytes();
+        self
+    }
+
+    pub(in crate::log) fn put_numbers(&mut self, name: &LogName, numbers: Numbers) {
+        if let Some(log) = self.logs.get_mut(name) {
+            log.numbers = numbers;
+        }
+    }
+
+    fn edit_numbers(&mut self, name: &LogName, edit: &NumberEdit) {
+        let Some(log) = self.logs.get_mut(name) else { return };
+        log.numbers.apply(edit);
+        if self.discards_aborts {
+            log.numbers = log.numbers.without_aborts();
+        }
+    }
+
+    /// Takes a deleted log and its pending cursors out of their transactions, which can still commit.
+    fn leave_transactions(&mut self, name: &LogName) {
+        let changed = Vec::from_iter(self.open_transactions().filter_map(|(id, state)| {
+            let open = state.open.as_ref()?;
+            let has_log =
+                open.logs.contains_key(name) || open.cursors.keys().any(|(_, log)| log == name);
+            has_log.then(|| (id.to_owned(), state.clone()))
+        }));
+        for (id, mut state) in changed {
+            if let Some(open) = &mut state.open {
+                open.logs.remove(name);
+                open.cursors.retain(|(_, log), _| log != name);
+            }
+            self.put_transaction(&id, Some(Arc::new(state)));
+        }
+    }
+}
+
+/// Says which stored features a catalog has in use, and what therefore prevents a rollback.
+///
+/// Invariant: each use of such a feature shows in the catalog, so no other file has to be read to decide this.
+impl Catalog {
+    /// Whether a feature is in use.
+    pub(crate) fn uses(&self, feature: StoredFeature) -> bool {
+        self.features.contains(feature)
+    }
+
+    /// Describes each feature in use that `release` can't read.
+    pub(crate) fn rollback_obstacles(&self, release: Release) -> Vec<&'static str> {
+        let newer = GATES.iter().filter(|gate| gate.since > release);
+        newer.filter(|gate| self.uses(gate.feature)).map(|gate| gate.obstacle).collect()
+    }
+
+    /// Whether a stored feature is in use that an `earlier` state of this catalog didn't have.
+    pub(crate) fn has_new_feature(&self, earlier: &Catalog) -> bool {
+        StoredFeature::all().any(|feature| self.uses(feature) && !earlier.uses(feature))
+    }
 }
 
 #[cfg(test)]

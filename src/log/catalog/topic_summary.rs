@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::compression::TopicCompression;
 use super::definition::Definition;
 use super::settings::LogSettings;
 use super::status::LogSummary;
-use super::topic::{count_partitions, describe_hole, first_and_more};
+use super::topic::{TopicCompression, count_partitions, describe_hole, first_and_more};
 use crate::log::types::LogName;
 
 /// A topic: the logs `orders`, `orders~1`, ... Its partitions are those up to the first missing one.

@@ -13,39 +13,34 @@
 //! - The watermark in `raft/durable` is raised before an acknowledgement. A log that holds less than that doesn't open.
 //! - Only records of committed entries are visible to users, and only whole batches.
 
-mod append;
-mod check;
 mod entry;
 mod entry_index;
 mod for_tests;
-mod force_new_cluster;
-mod inspect;
-mod lag;
 mod open;
-mod page_cache;
 mod read;
-#[cfg(feature = "program")]
-mod scrub;
-mod summary;
 #[cfg(test)]
 mod tests;
-mod truncation;
-mod watermark;
 
+use std::iter;
 use std::path::Path;
 
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::checking::losses::OLD_VOTE;
 use crate::log::log::{CommittedLog, Log};
-use crate::log::raft::{CommittedFile, DurableFile, Journal, RaftDir};
+use crate::log::raft::{
+    CommittedEnd, CommittedFile, ControlEntry, DurableFile, Journal, Keep, Pending, RaftDir,
+    Watermark,
+};
 use crate::log::types::{LogError, Offset, Recovery};
-use entry_index::EntryIndex;
+use crate::log::writing::batch::Origin;
+use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::writer::{Appended, Writer};
+use entry_index::{Batch, EntryIndex};
 
 pub use crate::log::raft::{Boundary, Control, Identity, Vote};
 pub use crate::log::types::EntryId;
 pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
-pub(crate) use page_cache::Evicted;
-pub use summary::{Seat, Summary};
+pub use open::{Seat, Summary};
 
 /// The Raft log of one cluster node. Threads share it by reference or in an `Arc`.
 ///
@@ -292,5 +287,382 @@ impl RaftFiles {
     /// Rejects entries and votes from now on.
     fn latch(&mut self, failure: LogError) -> LogError {
         self.failure.get_or_insert(failure).clone()
+    }
+}
+
+/// The results of appending the run of batches with which a call's entries begin.
+#[derive(Default)]
+struct Batches {
+    appended: Vec<(EntryId, Appended)>,
+    /// Why the next batch was rejected.
+    rejection: Option<LogError>,
+}
+
+/// Appends entries.
+impl MemberLog {
+    /// Appends entries, and returns the result of each. They can be read at once, but are durable only after
+    /// [`MemberLog::sync`].
+    ///
+    /// # Errors
+    /// - `EntryRefused`: it doesn't follow the last entry, or isn't a whole batch; `RecordTooLarge`, `BatchTooLarge`,
+    ///   `ReservedType`, `EmptyBatch`. Those before it were appended.
+    /// - Why the log rejects entries, or an I/O error. Then it rejects entries until it's opened again, or resumed.
+    pub fn append(&self, entries: &[Entry<'_>]) -> Result<Vec<Stored>, LogError> {
+        let mut files = self.files();
+        // A control entry may fit on a disk that is too full for records. Batches are checked later.
+        files.check_controls(&self.log)?;
+        self.check_order(entries)?;
+
+        let mut stored = Vec::with_capacity(entries.len());
+        while let Some(next) = entries.get(stored.len()) {
+            if let Payload::Control(_) = next.payload {
+                let controls =
+                    entries[stored.len()..].iter().map_while(|entry| match &entry.payload {
+                        Payload::Control(control) => Some((entry.id, control.clone())),
+                        Payload::Batch { .. } | Payload::Frames(_) => None,
+                    });
+                let controls: Vec<_> = controls.collect();
+                stored.extend(iter::repeat_n(Stored::Control, controls.len()));
+                self.append_controls(&mut files, controls)?;
+                continue;
+            }
+
+            let Batches { appended, rejection } = self.append_batches(&entries[stored.len()..])?;
+            stored.extend(appended.iter().map(|(_, appended)| Stored::Records {
+                first: appended.first_offset,
+                next: appended.last_offset.next(),
+            }));
+            match rejection {
+                None => {}
+                Some(LogError::OffsetMismatch { expected, next }) => {
+                    let void = Control::Void { expected, next };
+                    self.append_controls(&mut files, vec![(entries[stored.len()].id, void)])?;
+                    stored.push(Stored::Void { expected, next });
+                }
+                Some(rejection) => return Err(rejection),
+            }
+        }
+        Ok(stored)
+    }
+
+    /// Checks that the indexes have no gap, and that terms never fall.
+    fn check_order(&self, entries: &[Entry<'_>]) -> Result<(), LogError> {
+        let index = self.index();
+        let mut next_index = index.next_index();
+        let mut term = index.last.map_or(0, |last| last.term);
+        for EntryId { index, term: its_term } in entries.iter().map(|entry| entry.id) {
+            if index != next_index || its_term < term {
+                let reason = format!(
+                    "the next entry has index {next_index} and at least term {term}, not term {its_term}"
+                );
+                return Err(LogError::EntryRefused { index, reason });
+            }
+            next_index = index + 1;
+            term = its_term;
+        }
+        Ok(())
+    }
+
+    /// Writes control entries. First syncs all earlier records, and discards what is left of rejected batches: those
+    /// may have the same indexes.
+    fn append_controls(
+        &self,
+        files: &mut RaftFiles,
+        controls: Vec<(EntryId, Control)>,
+    ) -> Result<(), LogError> {
+        self.log.sync()?;
+        self.log.writer().discard_rejected()?;
+        let next_offset = self.log.append_offset();
+        let entry = |(id, control)| ControlEntry { id, next_offset, control };
+        let controls: Vec<ControlEntry> = controls.into_iter().map(entry).collect();
+        files.journal.add_entries(&controls)?;
+        let mut index = self.index();
+        index.last = controls.last().map(|entry| entry.id).or(index.last);
+        index.controls.add(controls);
+        Ok(())
+    }
+
+    /// Writes the batches at the start of `entries` with one call, up to the first one that is rejected.
+    fn append_batches(&self, entries: &[Entry<'_>]) -> Result<Batches, LogError> {
+        let mut batches = Batches::default();
+        let mut writer = self.log.writer();
+        for entry in entries {
+            match stage(&mut writer, entry) {
+                Ok(Some(appended)) => batches.appended.push((entry.id, appended)),
+                Ok(None) => break,
+                Err(rejection) => {
+                    batches.rejection = Some(rejection);
+                    break;
+                }
+            }
+        }
+        let written = writer.write_staged();
+        drop(writer);
+        // Before a write failed, an earlier one may have filled a segment.
+        let next_offset = self.log.append_offset();
+        let mut index = self.index();
+        for &(id, Appended { first_offset, last_offset, .. }) in &batches.appended {
+            if last_offset < next_offset {
+                index.add_batch(Batch { id, first_offset }, last_offset.next());
+            }
+        }
+        written.map(|()| batches)
+    }
+}
+
+/// Stages a batch; `None` for a control entry.
+fn stage(writer: &mut Writer, entry: &Entry<'_>) -> Result<Option<Appended>, LogError> {
+    match &entry.payload {
+        Payload::Control(_) => Ok(None),
+        Payload::Batch { records, expected_offset } => {
+            let size = writer.check(records.iter(), *expected_offset)?;
+            writer.roll_if_full(size)?;
+            writer.stage(records.iter(), entry.id, size, Origin::default(), None).map(Some)
+        }
+        Payload::Frames(frames) => {
+            let batch = ReceivedBatch::new(frames, entry.id)?;
+            writer.check_received(&batch)?;
+            writer.roll_if_full(batch.size)?;
+            writer.stage_received(&batch).map(Some)
+        }
+    }
+}
+
+/// Removes entries: truncates the tail when it conflicts with a new leader's log, and compacts the head up to a
+/// snapshot.
+impl MemberLog {
+    /// Truncates the tail: removes the entries after `index`, or all of them if it is `None`. Returns once the removal
+    /// is durable.
+    ///
+    /// # Errors
+    /// `Committed`: one of them is committed, and nothing is removed. Why the log rejects entries, or an I/O error.
+    pub fn undo_after(&self, index: Option<u64>) -> Result<(), LogError> {
+        let mut files = self.files();
+        files.check(&self.log)?;
+        let first_removed = index.map_or(0, |index| index + 1);
+        if first_removed >= self.index().next_index() {
+            return Ok(());
+        }
+        let offset = self.start_of(first_removed)?;
+        let committed = self.committed().map_or(0, |committed| committed.index + 1);
+        if first_removed < committed.max(self.index().first_index()) {
+            return Err(LogError::Committed { offset, committed: self.log.committed_offset() });
+        }
+        let last = match index {
+            Some(index) => self.id_at(index)?,
+            None => None,
+        };
+        {
+            let mut durable_file = self.durable_file();
+            durable_file.lower(offset)?;
+            files.journal.begin_truncation(index)?;
+            let mut entries = self.index();
+            entries.begin_removal(files.journal.state().clone());
+            entries.truncate(first_removed, last, offset);
+        }
+        self.finish_removal(&mut files)
+    }
+
+    /// Installs a snapshot, so that the log begins after a committed entry. If the log has that very entry, the later
+    /// ones are kept; otherwise all of its entries are removed, whatever their indexes are.
+    ///
+    /// # Errors
+    /// Why the log rejects entries, or an I/O error.
+    pub fn install(&self, snapshot: &Boundary) -> Result<(), LogError> {
+        self.move_snapshot(snapshot)?;
+        // This also removes older segments that an earlier call has left, because removing them failed.
+        self.remove_purged()
+    }
+
+    /// Like [`MemberLog::install`], but leaves the segments before the snapshot to [`MemberLog::remove_purged`].
+    fn move_snapshot(&self, snapshot: &Boundary) -> Result<(), LogError> {
+        let mut files = self.files();
+        let _purging = self.purged_bytes.lock();
+        // Removing records may be what frees space on a full disk.
+        files.check_controls(&self.log)?;
+        let Some(id) = snapshot.last else { return Ok(()) };
+        if self.boundary().last.is_some_and(|last| last.index >= id.index) {
+            return Ok(());
+        }
+        if self.id_at(id.index)? == Some(id) {
+            // The snapshot implies that all entries up to it were durable here.
+            self.log.sync()?;
+            files.journal.replace(snapshot.clone(), Keep::EntriesAfter)?;
+            self.index().begin_removal(files.journal.state().clone());
+            self.raise_watermark();
+            return self.commit(id.index);
+        }
+        files.check(&self.log)?;
+        {
+            let mut durable_file = self.durable_file();
+            durable_file.lower(snapshot.next_offset)?;
+            files.journal.replace(snapshot.clone(), Keep::Nothing)?;
+            let mut entries = self.index();
+            entries.begin_removal(files.journal.state().clone());
+            entries.reset();
+        }
+        self.finish_removal(&mut files)
+    }
+
+    /// Removes the segments that lie wholly before the snapshot. That may take long, so entries are appended meanwhile.
+    pub(crate) fn remove_purged(&self) -> Result<(), LogError> {
+        // With this lock, no snapshot can empty the log and let it begin again below `start`.
+        let mut purged_bytes = self.purged_bytes.lock();
+        // The snapshot lies beyond the log's end if a full disk has interrupted its installation.
+        let start = self.boundary().next_offset.min(self.log.append_offset());
+        let purgeable_bytes = || -> u64 {
+            let segments = self.log.view().segments();
+            let successors = segments.iter().skip(1).take_while(|next| next.base <= start);
+            segments.iter().zip(successors).map(|(segment, _)| segment.extent().end).sum()
+        };
+        let before = purgeable_bytes();
+        let removed = self.log.truncate_before(start);
+        *purged_bytes += before.saturating_sub(purgeable_bytes());
+        removed.map(drop)
+    }
+
+    /// Finishes the removal that the journal has recorded. Until then entries are rejected: records that are still
+    /// there would be removed at the next start, with all that were appended after them.
+    fn finish_removal(&self, files: &mut RaftFiles) -> Result<(), LogError> {
+        let next_offset = self.index().next_offset;
+        let removed = match files.journal.state().pending() {
+            Some(Pending::Truncate { .. }) => self.log.truncate_after(next_offset),
+            Some(Pending::Wipe) => self.wipe(files.journal.state().snapshot()),
+            None => Ok(()),
+        };
+        let finished = removed.and_then(|()| files.journal.finish());
+        finished.map_err(|failure| files.interrupt(failure, &self.log))?;
+        files.interruption = None;
+        self.raise_watermark();
+        Ok(())
+    }
+
+    /// Removes all records, and lets the log begin after the snapshot.
+    fn wipe(&self, snapshot: &Boundary) -> Result<(), LogError> {
+        self.log.reset_to(snapshot.next_offset)?;
+        self.log.raise_trimmed_to(snapshot.floor);
+        // Only now, since a caller that sees a committed entry reads its records next.
+        self.index().committed = snapshot.last;
+        Ok(())
+    }
+
+    /// Moves the snapshot durably to a committed entry, unless it is there or later. [`MemberLog::remove_purged`] then
+    /// removes the segments before it.
+    pub(crate) fn forget_up_to(&self, id: EntryId) -> Result<(), LogError> {
+        let mut snapshot = self.boundary();
+        if snapshot.last.is_none_or(|last| last.index < id.index) {
+            snapshot = self.boundary_after(id)?;
+        }
+        self.move_snapshot(&snapshot)
+    }
+
+    /// The snapshot as of this entry: what another node needs to continue after it.
+    ///
+    /// # Errors
+    /// `NoSuchEntry`: the log doesn't have it. A failed read.
+    pub fn boundary_after(&self, id: EntryId) -> Result<Boundary, LogError> {
+        self.consistently(|| {
+            let snapshot = self.boundary();
+            if snapshot.last == Some(id) {
+                return Ok(snapshot);
+            }
+            if self.id_at(id.index)? != Some(id) {
+                let first = self.index().first_index();
+                return Err(LogError::NoSuchEntry { index: id.index, first });
+            }
+            let next_offset = self.start_of(id.index + 1)?;
+            let entries = self.index();
+            let membership = entries.controls.membership_at(id.index);
+            Ok(Boundary {
+                last: Some(id),
+                next_offset,
+                membership: membership.map(|(id, members)| (id, members.to_vec())),
+                floor: entries.controls.log_start_at(id.index),
+            })
+        })
+    }
+}
+
+/// Keeps the files `durable` and `committed` up to date.
+impl MemberLog {
+    /// A removal holds this lock from lowering the watermark until the index has dropped the entries, so that nobody
+    /// raises it in between.
+    fn durable_file(&self) -> MutexGuard<'_, DurableFile> {
+        self.durable_file.lock()
+    }
+
+    /// Raises the watermark to the entries that are durable. To be called before they are acknowledged.
+    fn raise_watermark(&self) {
+        let mut file = self.durable_file();
+        let mut watermark = file.watermark();
+        let (control, next_offset) = {
+            let entries = self.index();
+            (entries.controls.newest(), entries.next_offset)
+        };
+        // Read after the index: until a tail truncation is finished, this offset still counts the records that are
+        // being removed.
+        let durable = self.log.durable_offset();
+        watermark.next_offset = watermark.next_offset.max(next_offset.min(durable));
+        if let Some(control) = control.filter(|control| watermark.is_reached_by(Some(*control))) {
+            watermark.control_index = control.index;
+            watermark.control_term = control.term;
+        }
+        file.raise(watermark);
+    }
+
+    /// Notes the term of a vote that is durable.
+    fn note_vote(&self, vote_term: u64) {
+        let mut file = self.durable_file();
+        let watermark = Watermark { vote_term, ..file.watermark() };
+        file.raise(watermark);
+    }
+
+    /// Saves which records are committed, for readers in other processes. To be called about once a second. Writes
+    /// nothing if nothing has changed.
+    ///
+    /// # Errors
+    /// A failed write.
+    pub fn save_committed(&self) -> Result<(), LogError> {
+        let next_index = self.committed().map_or(0, |committed| committed.index + 1);
+        let next_offset = self.records.stable_offset();
+        // Committed records are never truncated, so this copy never has to be lowered.
+        let copy = self.durable_file().watermark().up_to(next_offset);
+        self.committed_file.store(CommittedEnd { next_offset, next_index }, copy)
+    }
+}
+
+/// This much of the newest entries stays cached, for followers that lag a little.
+const KEPT_BYTES: u64 = 16 << 20;
+
+/// Evicted ranges end at a multiple of this size. So calls are rare, and split none of the kernel's large pages.
+const STEP_BYTES: u64 = 4 << 20;
+
+/// The end of what was evicted: a segment's base offset, and a position in its store.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Evicted(Offset, u64);
+
+/// Evicts the older part of a WAL from the operating system's page cache.
+///
+/// A WAL is written once and hardly ever read. Its pages would push the logs' records out of the cache, and each write
+/// would need fresh memory. In a virtual machine, touching that can cost more than all the rest of an append.
+impl MemberLog {
+    /// Evicts what has become old since the last call, and advances `evicted`. Call it after a sync, since only clean
+    /// pages can be evicted. It changes no content, so errors are ignored.
+    pub(crate) fn evict_old_pages(&self, evicted: &mut Evicted) {
+        let segments = self.log.view().segments();
+        let Evicted(base, position) = *evicted;
+        let rest = || segments.iter().filter(move |segment| segment.base >= base);
+        let mut n_bytes_left: u64 = rest().map(|segment| segment.extent().end).sum();
+        for segment in rest() {
+            let length = segment.extent().end;
+            let start = if segment.base == base { position } else { 0 };
+            let end = n_bytes_left.saturating_sub(KEPT_BYTES);
+            let end = if end >= length { length } else { end - end % STEP_BYTES };
+            if start < end {
+                let _ = segment.files().map(|files| files.store.evict(start..end));
+                *evicted = Evicted(segment.base, end);
+            }
+            n_bytes_left = n_bytes_left.saturating_sub(length);
+        }
     }
 }

@@ -33,7 +33,7 @@
 //!    younger than the log's minimum lag, or that a holding cursor hasn't read. Compaction removes no record from the
 //!    limit on, and doesn't count such a record as a successor. If the limit is below `clean_to`, this pass uses the
 //!    limit as its `clean_to`.
-//! 2. **Map the keys** (`packing/key_map.rs`). The pass reads the records from `clean_to` to the limit, and notes the newest
+//! 2. **Map the keys** (`packing/pass.rs`). The pass reads the records from `clean_to` to the limit, and notes the newest
 //!    offset of each key. It needn't read the records below `clean_to`, because earlier passes have already removed
 //!    everything that those records supersede. If the map is full, the limit is lowered to the first record whose key
 //!    didn't fit, and the next pass continues there.
@@ -145,9 +145,7 @@
 //! of a pack.
 
 pub(super) mod control;
-mod forward_scan;
 pub(super) mod frame_copy;
-mod key_map;
 pub(super) mod merge;
 pub(super) mod new_pack;
 pub(super) mod new_start;

@@ -4,11 +4,12 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use super::types::{Identity, Vote};
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MessageReader};
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{self, Access, StorageFile};
-use crate::log::types::LogError;
+use crate::log::types::{EntryId, LogError};
 
 /// The folder `raft/` in a log's directory.
 #[derive(Clone, Debug)]
@@ -196,4 +197,79 @@ impl RaftDir {
 /// Whether there is no such file, maybe because `raft` is a file itself.
 fn is_absent(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+}
+
+/// The file `id`: node ID, cluster ID and incarnation. Its presence makes the log a cluster node's.
+impl Identity {
+    /// Reads the identity of the node that the log belongs to.
+    pub(in crate::log) fn load(dir: &RaftDir) -> Result<Identity, LogError> {
+        load(dir).map(|(identity, _)| identity)
+    }
+
+    pub(in crate::log) fn save(&self, dir: &RaftDir) -> Result<(), LogError> {
+        self.write(dir, false)
+    }
+
+    /// Marks the node as one with a WAL, which has its identity from now on.
+    pub(in crate::log) fn save_with_wal(&self, dir: &RaftDir) -> Result<(), LogError> {
+        self.write(dir, true)
+    }
+
+    fn write(&self, dir: &RaftDir, has_wal: bool) -> Result<(), LogError> {
+        let item = item::encode(FileKind::Id, |message| {
+            message.number(3, self.node);
+            message.number(4, self.cluster);
+            message.number(5, self.n_starts);
+            message.number(6, has_wal.into());
+        })?;
+        dir.replace(FileKind::Id, &item).map(drop)
+    }
+}
+
+impl RaftDir {
+    /// Whether the log belongs to a node whose Raft log is the folder `wal`, and not the log itself.
+    pub(in crate::log) fn has_wal(&self) -> Result<bool, LogError> {
+        Ok(self.is_member()? && load(self)?.1)
+    }
+}
+
+fn load(dir: &RaftDir) -> Result<(Identity, bool), LogError> {
+    dir.load(FileKind::Id, |message| {
+        let node = message.number(3)?;
+        let cluster = message.number(4)?;
+        Ok((Identity { node, cluster, n_starts: message.number(5)? }, message.flag(6)?))
+    })
+}
+
+/// The file `vote`: whom this node has voted for. A node that forgets it could vote twice in a term, so a missing file
+/// is damage.
+impl Vote {
+    /// Reads the newest vote; `None` if the node has never voted.
+    pub(in crate::log) fn load(dir: &RaftDir) -> Result<Option<Vote>, LogError> {
+        dir.load(FileKind::Vote, |message| message.message(3, Vote::read))
+    }
+
+    /// Writes the newest vote, or that there is none.
+    pub(in crate::log) fn save(vote: Option<Vote>, dir: &RaftDir) -> Result<(), LogError> {
+        let item = item::encode(FileKind::Vote, |message| {
+            if let Some(vote) = vote {
+                message.message(3, |message| {
+                    message.number(1, vote.term);
+                    message.optional_number(2, vote.node);
+                    message.number(3, vote.committed.into());
+                });
+            }
+        })?;
+        dir.replace(FileKind::Vote, &item).map(drop)
+    }
+
+    /// Whether this vote is an old copy: Raft saves the vote of a term before it takes entries of that term.
+    pub(in crate::log) fn is_older_than(self, entry: EntryId) -> bool {
+        self.term < entry.term
+    }
+
+    fn read(message: &mut MessageReader<'_>) -> Result<Vote, DecodeError> {
+        let term = message.number(1)?;
+        Ok(Vote { term, node: message.optional_number(2)?, committed: message.flag(3)? })
+    }
 }

@@ -7,22 +7,23 @@
 
 pub(super) mod control_item;
 pub(super) mod control_log;
-mod replay;
-#[cfg(feature = "program")]
-mod scrub;
 #[cfg(test)]
 mod tests;
 
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::Arc;
 
 use self::control_item::ControlItem;
 use self::control_log::ControlLog;
-use self::replay::replay;
 use super::dir::RaftDir;
 use super::types::{Boundary, ControlEntry};
-use crate::log::format::item::FileKind;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::DecodeError;
+use crate::log::format::torn_tail::is_torn;
 use crate::log::system::fs::{self, Access, StorageFile};
+#[cfg(feature = "program")]
+use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
 use crate::log::types::LogError;
 
 const KIND: FileKind = FileKind::Control;
@@ -180,4 +181,49 @@ impl Journal {
         let error = io::Error::new(ErrorKind::InvalidInput, rule);
         LogError::io("write", &self.dir.path(KIND), error)
     }
+}
+
+// The scrub of the journal `control`.
+
+#[cfg(feature = "program")]
+impl Journal {
+    /// Writes the journal anew if its file doesn't add up to its state. One with a pending removal is left alone, since
+    /// a new file couldn't record that.
+    pub(in crate::log) fn scrub(&mut self) -> Result<Option<FileFault>, LogError> {
+        if self.state.pending().is_some() {
+            return Ok(None);
+        }
+        let state = self.state.clone();
+        let is_right = |bytes: &[u8]| {
+            replay(bytes).is_ok_and(|(stored, last)| stored == state && last.end == bytes.len())
+        };
+        let path = self.dir.path(KIND);
+        rewrite_if_damaged(&path, is_right, || self.replace_with(state.clone()))
+    }
+}
+
+/// Reads a journal. Returns what it says and where its last intact item lies; a torn one may follow.
+fn replay(bytes: &[u8]) -> Result<(ControlLog, Range<usize>), DecodeError> {
+    let Some((message, mut rest)) = item::split(bytes) else {
+        return Err(DecodeError::Damage("its first item is damaged"));
+    };
+    let ControlItem::Start { snapshot, wipe } = ControlItem::decode(message)? else {
+        return Err(DecodeError::Damage("it has lost its beginning"));
+    };
+    let mut state = ControlLog::new(snapshot, wipe);
+    let mut last_item = 0..bytes.len() - rest.len();
+    while !rest.is_empty() {
+        let Some((message, after)) = item::split(rest) else {
+            if is_torn(rest, last_item.end) {
+                break;
+            }
+            return Err(DecodeError::Damage("one of its items is damaged"));
+        };
+        let item = ControlItem::decode(message)?;
+        state.check(&item).map_err(|_| DecodeError::Damage("its items contradict each other"))?;
+        state.apply(item);
+        last_item = last_item.end..bytes.len() - after.len();
+        rest = after;
+    }
+    Ok((state, last_item))
 }

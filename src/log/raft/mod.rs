@@ -20,10 +20,8 @@ mod committed;
 mod dir;
 mod durable;
 mod force_new_cluster;
-mod identity;
 mod journal;
 mod types;
-mod vote;
 
 #[cfg(test)]
 mod tests;

@@ -11,13 +11,11 @@
 //! - `numbers`: the catalog's part for one log
 //! - `outcomes`: that part together with the saved aborts, and the rule above
 //! - `file`: the bytes of the file
-//! - `merging`: adds the aborts of another log, for backups
 //!
 //! Invariant: the catalog forgets an abort only after the file has it durably. So whoever reads the catalog first and
 //! the file second misses none.
 
 mod file;
-mod merging;
 mod numbers;
 mod outcomes;
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use thiserror::Error;
 
-use super::config_error::ConfigError;
+use super::config::ConfigError;
 use super::offset::Offset;
 use super::transaction_error::TransactionError;
 use crate::error::StableCode;

@@ -3,9 +3,7 @@
 //!
 //! The messages name no flag and no command, because any program may embed the log. The command line adds those.
 
-mod io_kind;
-
-use std::io;
+use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,13 +11,12 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use super::catalog_error::CatalogError;
-use super::config_error::ConfigError;
+use super::config::ConfigError;
 use super::corruption::{CorruptReason, Corruption};
 use super::offset::Offset;
 use super::producer_error::ProducerError;
 use super::transaction_error::TransactionError;
-use crate::error::ErrorClass;
-use crate::error::StableCode;
+use crate::error::{ErrorClass, StableCode};
 
 /// Any failure of the log layer. Cheap to clone, because one failed write is reported to every thread that waits for
 /// it.
@@ -613,5 +610,38 @@ impl LogError {
             | io::ErrorKind::FileTooLarge => LogError::DiskFull { action, path, source },
             _ => LogError::Io { action, path, source },
         }
+    }
+}
+
+/// The result has the nearest [`ErrorKind`], and [`io::Error::downcast`] returns the `LogError`.
+impl From<LogError> for io::Error {
+    fn from(error: LogError) -> io::Error {
+        io::Error::new(kind_of(&error), error)
+    }
+}
+
+fn kind_of(error: &LogError) -> ErrorKind {
+    match error {
+        LogError::Io { source, .. } | LogError::DiskFull { source, .. } => source.kind(),
+        LogError::Failed { cause } => kind_of(cause),
+        LogError::OutOfRange { .. }
+        | LogError::Lost { .. }
+        | LogError::Compacted { .. }
+        | LogError::Aborted { .. }
+        | LogError::Evicted { .. }
+        | LogError::NoSuchLog { .. }
+        | LogError::NoSuchSegment { .. } => ErrorKind::NotFound,
+        LogError::Corrupt(_) | LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => {
+            ErrorKind::InvalidData
+        }
+        LogError::RecordTooLarge { .. }
+        | LogError::BatchTooLarge { .. }
+        | LogError::ReservedType { .. }
+        | LogError::KeyRequired { .. }
+        | LogError::EmptyBatch
+        | LogError::Config(_) => ErrorKind::InvalidInput,
+        LogError::InUse { .. } => ErrorKind::ResourceBusy,
+        LogError::NotADirectory { .. } => ErrorKind::NotADirectory,
+        _ => ErrorKind::Other,
     }
 }

@@ -3,7 +3,6 @@
 
 mod catalog_error;
 mod config;
-mod config_error;
 mod corruption;
 mod entry_id;
 mod error;
@@ -14,14 +13,13 @@ mod offset;
 mod producer_error;
 mod recovery;
 mod removal_check;
-mod stopwatch;
 mod time_limits;
 mod transaction_error;
 
 pub use catalog_error::CatalogError;
+pub use config::ConfigError;
 pub use config::{CommitPolicy, DEFAULT_MAX_RECORD_BYTES, Durability, LogConfig, SyncPolicy};
 pub(crate) use config::{DEFAULT_MAX_WAITING_BYTES, DEFAULT_SEGMENT_BYTES, MAX_RECORD_BYTES_LIMIT};
-pub use config_error::ConfigError;
 pub use corruption::{CorruptReason, Corruption};
 pub use entry_id::EntryId;
 pub use error::LogError;
@@ -29,12 +27,12 @@ pub(crate) use gaps::{DEFAULT_GAP_OFFSETS, GapList};
 pub(crate) use log_name::LogChoice;
 pub use log_name::{LogId, LogName};
 pub use observer::{Commit, Observer, ObserverHandle, RecoveryProgress};
+pub(super) use observer::{SPANS, Stopwatch};
 pub(crate) use offset::RelativeOffset;
 pub use offset::{Offset, Position};
 pub use producer_error::ProducerError;
 pub use recovery::{Recovery, TornTail};
 pub(crate) use removal_check::{UnsafeRemoval, check_removal};
-pub(super) use stopwatch::{SPANS, Stopwatch};
 pub(super) use time_limits::MAX_TIME_AHEAD_US;
 pub(crate) use time_limits::{MAX_TIME_AHEAD, max_segment_age};
 pub use transaction_error::TransactionError;

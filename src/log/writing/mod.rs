@@ -7,5 +7,4 @@ pub(super) mod batch;
 pub(super) mod group;
 pub(super) mod group_commit;
 pub(super) mod received;
-mod waiters;
 pub(super) mod writer;

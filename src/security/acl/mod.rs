@@ -18,8 +18,6 @@ mod access_list;
 mod action;
 mod effect;
 mod error;
-mod evaluator;
-mod expression;
 mod model;
 mod nesting;
 mod object;

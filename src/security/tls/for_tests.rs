@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::{ClientTls, TlsConnector};
 
-pub use super::accept::{Alpn, TlsAcceptor};
 pub use super::load::Reloaded;
+pub use super::server::{Alpn, TlsAcceptor};
 pub use super::server::{ServerTls, TlsFiles};
 
 /// The connector with which the client itself connects.

@@ -9,10 +9,8 @@
 //! - A subject is the exact text of a verified certificate's common name. A certificate without exactly one is an
 //!   error.
 
-mod accept;
 mod ca_bundle;
 mod client;
-mod connect;
 mod error;
 pub(crate) mod for_tests;
 mod load;
@@ -23,18 +21,17 @@ mod subject;
 #[cfg(test)]
 mod tests;
 mod validity;
-mod whole_name;
 
 pub(crate) use ca_bundle::system_ca_bundle;
+pub(crate) use client::open;
 pub use client::{ClientTls, ClientTlsOptions};
-pub(crate) use connect::open;
 pub use error::TlsError;
 pub use load::IdentityFiles;
 pub(crate) use load::Reloaded;
 pub(crate) use other_client::{NamedPem, client_config};
 pub(crate) use server::{ServerTls, TlsFiles};
 
-pub(crate) use accept::{Alpn, TlsAcceptor};
-pub(crate) use connect::TlsConnector;
+pub(crate) use client::TlsConnector;
 pub(crate) use error::{AcceptError, ConnectError, SubjectError};
+pub(crate) use server::{Alpn, TlsAcceptor};
 pub(crate) use subject::peer_subject;

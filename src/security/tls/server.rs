@@ -1,19 +1,23 @@
 //! The server's side of TLS: its certificate, and the CAs of its clients.
 
-use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
 
 use arc_swap::Guard;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::{RootCertStore, ServerConfig};
+use rustls::{Error, InvalidMessage, RootCertStore, ServerConfig};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::timeout;
+use tokio_rustls::server::TlsStream;
 
 use super::load::{Identity, VERSIONS, provider, setup_error};
 use super::validity::Validity;
-use super::{IdentityFiles, Reloaded, TlsError, pem};
+use super::{AcceptError, IdentityFiles, Reloaded, TlsError, pem};
 use crate::security::file::read_public;
 use crate::security::reload::{FileSource, LiveValue};
 
@@ -163,4 +167,77 @@ impl FileSource for TlsFiles {
 fn disable_resumption(config: &mut ServerConfig) {
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
+}
+
+/// The application protocol (ALPN). A client that offers only others is rejected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Alpn {
+    /// HTTP/1.1.
+    Http1,
+    /// HTTP/2, which gRPC needs.
+    Http2,
+}
+
+impl Alpn {
+    /// Returns the protocol's name in the handshake.
+    #[must_use]
+    pub const fn as_bytes(self) -> &'static [u8] {
+        match self {
+            Alpn::Http1 => b"http/1.1",
+            Alpn::Http2 => b"h2",
+        }
+    }
+}
+
+/// Performs server handshakes, each with the certificates that are current when it begins. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct TlsAcceptor {
+    tls: Arc<ServerTls>,
+    alpn: Alpn,
+    skips_client_auth: bool,
+}
+
+/// Accepting clients: the TLS handshake, within a deadline.
+impl ServerTls {
+    /// Creates an acceptor for connections with this protocol.
+    #[must_use]
+    pub fn acceptor(self: &Arc<Self>, alpn: Alpn) -> TlsAcceptor {
+        TlsAcceptor { tls: Arc::clone(self), alpn, skips_client_auth: false }
+    }
+}
+
+impl TlsAcceptor {
+    /// Asks clients for no certificate, even if the server has CAs for them.
+    pub(crate) fn without_client_auth(self) -> TlsAcceptor {
+        TlsAcceptor { skips_client_auth: true, ..self }
+    }
+
+    /// Performs the handshake on a new connection, and verifies the client's certificate if one is required.
+    ///
+    /// # Errors
+    /// [`AcceptError`]. The client causes it, so it deserves no warning.
+    pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        stream: S,
+        within: Duration,
+    ) -> Result<TlsStream<S>, AcceptError> {
+        // The copy is cheap, since nearly all of the configuration is shared.
+        let mut config = if self.skips_client_auth {
+            self.tls.setup().without_client_auth.clone()
+        } else {
+            self.tls.setup().config.clone()
+        };
+        config.alpn_protocols = vec![self.alpn.as_bytes().to_vec()];
+        let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
+        let accepted = timeout(within, acceptor.accept(stream)).await;
+        accepted.map_err(|_| AcceptError::TimedOut(within))?.map_err(handshake_error)
+    }
+}
+
+fn handshake_error(error: io::Error) -> AcceptError {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<Error>());
+    match cause {
+        Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => AcceptError::NotTls,
+        _ => AcceptError::Failed(error),
+    }
 }

@@ -5,7 +5,6 @@
 //! header, a key for it, the signature, the claims. The claims aren't even decoded before the signature is verified.
 
 mod algorithm;
-mod claims;
 mod config;
 mod error;
 mod form;

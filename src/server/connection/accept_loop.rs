@@ -4,11 +4,12 @@
 //! one closes, and idle connections are evicted for it. Each address has its own queue, so it delays nobody else; by
 //! default, it leaves a quarter of all connections to other addresses.
 
+use std::collections::HashMap;
 use std::future::poll_fn;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -17,7 +18,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::address_slots::AddressSlots;
 use super::connection_slots::{ConnectionSlot, ConnectionSlots, SlotClaim};
 use super::slot_holder::SlotHolder;
 use crate::platform::has_hung_up;
@@ -256,8 +256,47 @@ async fn drain(mut connections: JoinSet<()>, grace: Duration) {
     }
 }
 
+/// The slots of each address that has a connection.
+#[derive(Debug)]
+pub(crate) struct AddressSlots {
+    /// Kept alive by the connections from the address.
+    slots: HashMap<IpAddr, Weak<ConnectionSlots>>,
+    n_slots: usize,
+    max_queued: usize,
+}
+
+impl AddressSlots {
+    /// Gives each address `n_slots` concurrent connections, and a queue of `max_queued`.
+    pub(crate) fn new(n_slots: usize, max_queued: usize) -> AddressSlots {
+        AddressSlots { slots: HashMap::new(), n_slots, max_queued }
+    }
+
+    pub(crate) fn of(&mut self, address: IpAddr) -> Arc<ConnectionSlots> {
+        let address = network(address);
+        if let Some(slots) = self.slots.get(&address).and_then(Weak::upgrade) {
+            return slots;
+        }
+        self.slots.retain(|_, slots| slots.strong_count() > 0);
+        let slots = ConnectionSlots::new(self.n_slots, self.max_queued);
+        self.slots.insert(address, Arc::downgrade(&slots));
+        slots
+    }
+}
+
+/// Maps an IPv6 address to its /64 prefix, since a client usually owns all of it.
+fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => {
+            let [a, b, c, d, ..] = address.segments();
+            IpAddr::from([a, b, c, d, 0, 0, 0, 0])
+        }
+        address @ IpAddr::V4(_) => address,
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use super::super::connection_slots::{ConnectionSlot, SlotClaim};
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
@@ -279,5 +318,41 @@ mod tests {
         assert!(is_connection_error(&io::ErrorKind::ConnectionAborted.into()));
         let too_many_open_files = io::Error::from_raw_os_error(24);
         assert!(!is_connection_error(&too_many_open_files));
+    }
+
+    fn take(slots: &mut AddressSlots, address: &str) -> Option<ConnectionSlot> {
+        match slots.of(address.parse().expect(address)).claim() {
+            SlotClaim::Slot(slot) => Some(slot),
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn each_address_has_its_own_slots() {
+        let mut slots = AddressSlots::new(2, 0);
+        let first = take(&mut slots, "192.0.2.1").expect("a slot");
+        // The same address, IPv4-mapped.
+        let _second = take(&mut slots, "::ffff:192.0.2.1").expect("a slot");
+        assert!(take(&mut slots, "192.0.2.1").is_none());
+        assert!(take(&mut slots, "192.0.2.2").is_some());
+        drop(first);
+        assert!(take(&mut slots, "192.0.2.1").is_some());
+    }
+
+    #[test]
+    fn a_network_of_ipv6_is_one_client() {
+        let mut slots = AddressSlots::new(1, 0);
+        let _first = take(&mut slots, "2001:db8::1").expect("a slot");
+        assert!(take(&mut slots, "2001:db8::ffff:1:2").is_none());
+        assert!(take(&mut slots, "2001:db8:0:1::1").is_some());
+    }
+
+    #[test]
+    fn addresses_that_are_gone_are_forgotten() {
+        let mut slots = AddressSlots::new(1, 0);
+        for host in 0..10 {
+            drop(take(&mut slots, &format!("192.0.2.{host}")));
+        }
+        assert_eq!(slots.slots.len(), 1);
     }
 }

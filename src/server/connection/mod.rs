@@ -1,7 +1,7 @@
 //! The life cycle of a connection, whatever its protocol.
 //!
 //! - `accept_loop`: accepts connections, and drains them at shutdown
-//! - `connection_slots`, `address_slots`: the connection limits, in total and per client address
+//! - `connection_slots`: the connection limits, in total and per client address
 //! - `slot_holder`: when a connection yields its slot to a queued one
 //! - `open_calls`: the requests in flight on a connection, and its idle time
 //! - `head_deadline`: the timeout for a request header
@@ -10,7 +10,6 @@
 //! - `incomplete_response`, `send_queue`: reset the connection if a response can't be completed
 
 pub(super) mod accept_loop;
-mod address_slots;
 pub(super) mod connection_slots;
 pub(super) mod extra_listeners;
 pub(super) mod head_deadline;

@@ -5,17 +5,16 @@ use tonic::{Request, Response, Status, Streaming};
 use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
-use super::status::of_denial;
-use super::status::status;
-use super::status::with_code;
-use super::{backups, bucket, groups, restore, target, transactions};
+use super::status::{of_denial, status, with_code};
+use super::{backups, groups, restore, target, transactions};
 use crate::error::StableCode;
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
 };
-use crate::server::admission::Need;
+use crate::server::admission::{Action, Need};
 use crate::server::changes::{CURSORS, Changes};
-use crate::service::{self, BucketAction, ServiceError};
+use crate::service::audit::Event;
+use crate::service::{self, BucketAction, LogRegistry, ServiceError};
 use crate::wire::v1::log_server::Log;
 use crate::wire::v1::{self, cursor_update};
 
@@ -412,35 +411,35 @@ impl v1::logs_server::Logs for LogService {
     }
 
     async fn get_bucket(&self, request: Request<v1::BucketRequest>) -> Responded<v1::BucketStatus> {
-        bucket::ask(&self.logs, request, BucketAction::Status).await
+        ask(&self.logs, request, BucketAction::Status).await
     }
 
     async fn flush_bucket(
         &self,
         request: Request<v1::BucketRequest>,
     ) -> Responded<v1::BucketStatus> {
-        bucket::ask(&self.logs, request, BucketAction::Flush).await
+        ask(&self.logs, request, BucketAction::Flush).await
     }
 
     async fn take_over_bucket(
         &self,
         request: Request<v1::BucketRequest>,
     ) -> Responded<v1::BucketStatus> {
-        bucket::ask(&self.logs, request, BucketAction::TakeOver).await
+        ask(&self.logs, request, BucketAction::TakeOver).await
     }
 
     async fn preview_take_over(
         &self,
         request: Request<v1::BucketRequest>,
     ) -> Responded<v1::TakeOverPreview> {
-        bucket::preview_takeover(&self.logs, request).await
+        preview_takeover(&self.logs, request).await
     }
 
     async fn confirm_bucket(
         &self,
         request: Request<v1::BucketRequest>,
     ) -> Responded<v1::BucketStatus> {
-        bucket::ask(&self.logs, request, BucketAction::Confirm).await
+        ask(&self.logs, request, BucketAction::Confirm).await
     }
 }
 
@@ -465,4 +464,34 @@ fn settings_change(
         change[key] = Some(None);
     }
     Ok(change)
+}
+
+// The methods of `log.v1.Logs` for a server's bucket, with their permissions.
+
+pub(super) async fn ask(
+    logs: &LogRegistry,
+    request: Request<v1::BucketRequest>,
+    action: BucketAction,
+) -> Result<Response<v1::BucketStatus>, Status> {
+    if action != BucketAction::Status {
+        target::caller(&request)
+            .require_for_all(Need::InFile(Action::Admin))
+            .map_err(|refusal| of_denial(&refusal))?;
+    }
+    let asked = async { logs.set()?.backend.ask_bucket(action).await };
+    let event = (action == BucketAction::TakeOver).then(Event::bucket_taken_over);
+    let asked = target::actor(&request).record(event, asked).await;
+    Ok(Response::new(asked.map_err(|error| status(&error))?.into()))
+}
+
+pub(super) async fn preview_takeover(
+    logs: &LogRegistry,
+    request: Request<v1::BucketRequest>,
+) -> Result<Response<v1::TakeOverPreview>, Status> {
+    target::caller(&request)
+        .require_for_all(Need::InFile(Action::Admin))
+        .map_err(|refusal| of_denial(&refusal))?;
+    let previewed = async { logs.set()?.preview_takeover().await };
+    let effects = previewed.await.map_err(|error| status(&error))?;
+    Ok(Response::new(v1::TakeOverPreview { effects }))
 }

@@ -3,11 +3,11 @@
 //!
 //! - `services`: assembles them
 //! - `call`: the path of every call
-//! - `access`, `deadline`, `long_calls`, `messages`: authorization, deadlines, stream limit, memory limit
+//! - `access`, `long_calls`, `messages`: authorization, deadlines, stream limit, memory limit
 //! - `response_memory`: counts responses towards their budget
-//! - `call_metrics`, `rejections`, `early_response`, `status`: metrics, logging and errors
+//! - `call_metrics`, `rejections`, `status`: metrics, logging and errors
 //! - `target`: the log and the caller of a call
-//! - `log_service`, `logs_service`, `cluster_service`, `health`, `reflection`: the methods
+//! - `log_service`, `logs_service`, `cluster_service`, `health`: the methods
 //! - `batch`, `batch_stream`, `produce`: appends
 //! - `consume`: streaming reads
 //! - `backups`: the catalog, outcomes and frames
@@ -16,13 +16,10 @@ mod access;
 mod backups;
 mod batch;
 mod batch_stream;
-mod bucket;
 mod call;
 mod call_metrics;
 mod cluster_service;
 mod consume;
-mod deadline;
-mod early_response;
 mod groups;
 mod health;
 mod log_service;
@@ -30,7 +27,6 @@ mod logs_service;
 mod long_calls;
 mod messages;
 mod produce;
-mod reflection;
 mod rejections;
 mod response_memory;
 mod restore;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::service::Routes;
+use tonic_reflection::server::Builder;
 
 use super::call::Calls;
 use super::call_metrics::CallMetrics;
@@ -12,7 +13,6 @@ use super::consume::MAX_BUFFERS_BYTES;
 use super::health::HealthService;
 use super::log_service::LogService;
 use super::messages::{MAX_UNRESERVED_BYTES, MessageLimits};
-use super::reflection;
 use crate::server::addresses::GrpcEndpoint;
 use crate::server::admission::Admission;
 use crate::server::limits::byte_budget::ByteBudget;
@@ -23,6 +23,7 @@ use crate::server::rejection_log::RejectionLog;
 use crate::server::{ServerConfig, Shutdown};
 use crate::service::LogRegistry;
 use crate::telemetry::{Metrics, Protocol};
+use crate::wire::v1::FILE_DESCRIPTOR_SET;
 use crate::wire::v1::log_server::LogServer;
 use crate::wire::v1::logs_server::LogsServer;
 
@@ -72,9 +73,7 @@ pub(in crate::server) fn calls(
         named_methods: LogsServer::from_arc(service)
             .max_decoding_message_size(max_message_bytes)
             .accept_compressed(Gzip),
-        others: reflection::add_to(Routes::new(health).add_service(cluster))
-            .prepare()
-            .into_axum_router(),
+        others: add_to(Routes::new(health).add_service(cluster)).prepare().into_axum_router(),
         admission,
         limits,
         response_budget,
@@ -86,4 +85,29 @@ pub(in crate::server) fn calls(
 fn max_message_bytes(max_record_bytes: u64) -> usize {
     let bytes = max_record_bytes.max(MIN_MESSAGE_BYTES).saturating_add(MESSAGE_SLACK_BYTES);
     usize::try_from(bytes).unwrap_or(usize::MAX)
+}
+
+// Reflection, which describes the services to clients that lack the `.proto` file.
+
+/// Adds both versions of the service: grpcurl and buf use v1, Python's client v1alpha.
+pub(super) fn add_to(routes: Routes) -> Routes {
+    let configured = || {
+        Builder::configure()
+            .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+            // Without these, clients show the details of an error as base64.
+            .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
+    };
+    match (configured().build_v1(), configured().build_v1alpha()) {
+        (Ok(v1), Ok(v1alpha)) => routes
+            .add_service(v1.max_decoding_message_size(MAX_UNRESERVED_BYTES).accept_compressed(Gzip))
+            .add_service(
+                v1alpha.max_decoding_message_size(MAX_UNRESERVED_BYTES).accept_compressed(Gzip),
+            ),
+        (Err(error), _) | (_, Err(error)) => {
+            // Never happens: the build includes valid descriptors, and a test checks that.
+            tracing::error!(%error, "reflection is not available");
+            routes
+        }
+    }
 }

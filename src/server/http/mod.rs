@@ -2,7 +2,7 @@
 //!
 //! - `routes`, `resource`, `app`, `context`: routing and shared state
 //! - `router`, `origin`, `cors`, `path`, `response_memory`: what every request passes
-//! - `query`, `accept`, `producer`, `body`, `coding`, `inflate`: parse a request
+//! - `query`, `accept`, `producer`, `body`, `coding`: parse a request
 //! - `request_error`, `problem`, `document`: errors and JSON responses
 //! - `v1`, `original`, `registry`, `health`, `metrics`, `welcome`, `console`: the handlers
 //! - `openapi`, `schemas`: the OpenAPI document
@@ -16,7 +16,6 @@ mod context;
 mod cors;
 mod document;
 mod health;
-mod inflate;
 mod metrics;
 mod openapi;
 mod origin;

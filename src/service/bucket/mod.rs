@@ -24,19 +24,16 @@
 //! admits a new leader and a restarted server, and fences an older copy of the disk, without any clock.
 //!
 //! - `served`: the settings and the state that all parts of a server share
-//! - `context`, `status`: what each step of a writer works with, and what the writer tells operators
-//! - `task`, `writer`, `fencing`: when cycles run, their steps, and steps 2, 5 and 7
+//! - `context`: what each step of a writer works with, and what the writer tells operators
+//! - `writer`, `fencing`: when cycles run, their steps, and steps 2, 5 and 7
 //! - `cut`, `upload`, `local_frames`: steps 1, 3 and 4, and the reads from the disk that they need
 //! - `increments`: which increments the manifest of step 4 still needs
-//! - `saver`, `removal_watch`: which older manifests the root of step 6 keeps
 //! - `eviction`, `retention`: what leaves the disk, and what leaves the log
 //! - `pressure`: which logs get a pack early because a disk is filling up
 //! - `losses`: which objects are lost, and the check of a pack before its records are evicted
-//! - `sweeper`: when lost objects are looked for, and unneeded ones deleted
-//! - `operator`, `changed_url`: an operator's requests and the metrics; a start with another `--bucket`, or none
+//! - `operator`: an operator's requests and the metrics; a start with another `--bucket`, or none
 //! - `evicted`: reads of evicted records
 
-mod changed_url;
 mod context;
 mod cut;
 pub(crate) mod evicted;
@@ -47,13 +44,8 @@ mod local_frames;
 mod losses;
 pub(crate) mod operator;
 mod pressure;
-mod removal_watch;
 pub(crate) mod retention;
-mod saver;
 pub(crate) mod served;
-mod status;
-mod sweeper;
-pub(crate) mod task;
 mod upload;
 mod writer;
 

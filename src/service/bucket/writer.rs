@@ -1,6 +1,9 @@
 //! The cycles of one writer, in one term. `mod.rs` lists their steps.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::context::Context;
 use super::cut::{Cut, SegmentHashes};
@@ -9,14 +12,14 @@ use super::fencing::{Admission, Base};
 use super::increments::Increments;
 use super::losses::Losses;
 use super::pressure::{self, EarlyPacks};
-use super::saver::Saver;
-use super::served::{Goal, ServedBucket};
-use super::status::Reporter;
-use super::sweeper::{Listing, Sweeper};
+use super::served::{Goal, Progress, ServedBucket};
 use super::upload::{Upload, Work};
+use crate::bucket::{Bucket, find_missing, sweep};
 use crate::log::LogError;
-use crate::log::copies::bucket::{Key, Manifest, Root, Save};
+use crate::log::copies::bucket::{Committed, Key, Manifest, Root, Save};
 use crate::service::{Logs, ServiceError};
+use crate::text::bucket_status::BucketStatus;
+use crate::text::time::{display_time, now_us};
 
 /// After so many abandoned cuts in a row, the next one is finished without the logs that miss it.
 const MAX_ABANDONED_CUTS: u32 = 5;
@@ -296,5 +299,260 @@ impl<'a> Writer<'a> {
 impl Drop for Writer<'_> {
     fn drop(&mut self) {
         self.context.served.pause_compaction(false);
+    }
+}
+
+// Builds the bucket's next root object, and decides whether to keep an extra restore point: after a flush, and before
+// a deletion, a truncation or a lower limit reaches the bucket. So a mistake can be undone, without delaying it.
+
+/// What a writer remembers between two roots. A new writer needs none of it, since its first commit always saves.
+pub(super) struct Saver<'a> {
+    logs: &'a Logs,
+    served: &'a ServedBucket,
+    /// What the next commit saves even if nothing was removed.
+    pub(super) due: Save,
+    /// The number of truncations before the last finished cut.
+    n_truncations: u64,
+    /// The number of changes of the catalog that had let records go before that cut.
+    n_removals: u64,
+    /// The time of the last commit, or of the writer's start.
+    committed_at: Instant,
+}
+
+impl<'a> Saver<'a> {
+    pub(super) fn new(logs: &'a Logs, served: &'a ServedBucket) -> Saver<'a> {
+        Saver {
+            logs,
+            served,
+            due: Save::Always,
+            n_truncations: 0,
+            n_removals: 0,
+            committed_at: Instant::now(),
+        }
+    }
+
+    /// The root that replaces `old`, for the manifest `next`, which continues `base` towards a cut.
+    fn next_root(&self, old: Option<&Root>, base: &Manifest, next: &Manifest, cut: &Cut) -> Root {
+        let now_us = now_us();
+        let cut_us = if cut.is_finished { next.cut_us } else { 0 };
+        let current = Committed { id: next.id, cut_us, saved_us: 0 };
+        let Some(old) = old else { return Root::first(current, now_us) };
+        let save = match self.due {
+            Save::Hourly if self.has_manual_removal(base, next) => Save::Extra,
+            due => due,
+        };
+        let old = old.without_clock_jump(self.committed_at.elapsed(), now_us);
+        old.followed_by(current, save, self.served.settings.keep, now_us)
+    }
+
+    /// Whether `next` lacks a log of `base`, or records that an operator may have truncated or let go.
+    fn has_manual_removal(&self, base: &Manifest, next: &Manifest) -> bool {
+        if self.served.removals.count(self.logs.backend.cached_catalog()) != self.n_removals {
+            return true;
+        }
+        let was_truncated = self.served.n_truncations() != self.n_truncations;
+        base.logs.iter().any(|(id, old)| match next.logs.get(id) {
+            Some(new) => was_truncated && new.copy.start > old.copy.start,
+            None => true,
+        })
+    }
+
+    pub(super) fn note_commit(&mut self, cut: &Cut) {
+        self.due = Save::Hourly;
+        self.committed_at = Instant::now();
+        if cut.is_finished {
+            self.n_truncations = cut.n_truncations;
+            self.n_removals = cut.n_removals;
+        }
+    }
+}
+
+// What a writer tells operators: how far the backup is, and what is wrong with it. A problem is logged when it begins.
+
+/// The most logs that the status names.
+const MAX_NAMED_LOGS: usize = 20;
+
+/// Publishes the status of one writer, until it is dropped.
+pub(super) struct Reporter<'a> {
+    served: &'a ServedBucket,
+    /// Why the last cycle has failed.
+    cycle_problem: Option<String>,
+    /// Why logs have left the last finished cut.
+    log_problems: Vec<String>,
+}
+
+impl<'a> Reporter<'a> {
+    pub(super) fn new(served: &'a ServedBucket) -> Reporter<'a> {
+        let evicts = served.settings.local_age.is_some();
+        let status =
+            BucketStatus { url: served.bucket.url.clone(), evicts, ..BucketStatus::default() };
+        *served.progress.lock() = Some(Progress { status, current_at_us: None, has_changes: true });
+        Reporter { served, cycle_problem: None, log_problems: Vec::new() }
+    }
+
+    pub(super) fn publish(&self, change: impl FnOnce(&mut Progress)) {
+        self.served.progress.lock().as_mut().map(change);
+    }
+
+    const fn has_cycle_failed(&self) -> bool {
+        self.cycle_problem.is_some()
+    }
+
+    /// Notes that the bucket lacks some of a cut.
+    fn note_waiting(&self, cut: &Cut) {
+        self.publish(|progress| {
+            progress.has_changes = true;
+            progress.status.waiting_bytes =
+                cut.waiting_bytes(self.served.manifests.loaded().as_deref());
+        });
+    }
+
+    /// Notes the time of the manifest that the writer continues, which an earlier writer may have committed.
+    fn note_base(&self, manifest: &Manifest) {
+        if manifest.catalog.is_some() && manifest.logs.values().all(|log| !log.is_behind) {
+            self.publish(|it| it.current_at_us = it.current_at_us.max(Some(manifest.cut_us)));
+        }
+    }
+
+    /// Notes that the bucket has finished a cut. The backup is only as young as its oldest log.
+    fn note_current(&self, cut: &Cut) {
+        if !cut.failed.is_empty() {
+            return;
+        }
+        self.publish(|progress| {
+            progress.current_at_us = Some(cut.time_us);
+            progress.has_changes = false;
+        });
+    }
+
+    pub(super) fn note_commit(&self, root: &Root, manifest: &Manifest, cut: &Cut) {
+        self.publish(|Progress { status, .. }| {
+            status.cycle = manifest.id.cycle;
+            status.cut_time = root.newest_state().map(|state| display_time(state.cut_us));
+            status.stored_bytes = manifest.objects().map(|(_, n_bytes)| n_bytes).sum();
+            status.waiting_bytes = cut.waiting_bytes(Some(manifest));
+        });
+    }
+
+    /// Notes the logs that have left a finished cut, or have got no pack in it.
+    fn note_failed_logs(&mut self, cut: &Cut) {
+        let failed = cut.failed.values().take(MAX_NAMED_LOGS);
+        let failed = failed.map(|(log, reason)| format!("the log {log} isn't backed up: {reason}"));
+        let unpacked = cut.unpacked.iter().take(MAX_NAMED_LOGS).map(|(log, reason)| {
+            format!("the log {log} is backed up, but its increments can't be packed: {reason}")
+        });
+        let problems = Vec::from_iter(failed.chain(unpacked));
+        for problem in problems.iter().filter(|problem| !self.log_problems.contains(problem)) {
+            tracing::error!("{problem}");
+        }
+        self.log_problems = problems;
+    }
+
+    pub(super) fn note_success(&mut self) {
+        if self.cycle_problem.take().is_some() {
+            tracing::warn!("the backup continues");
+        }
+    }
+
+    pub(super) fn note_failure(&mut self, error: &ServiceError) {
+        // The cycle may have failed before it could look for changes.
+        self.publish(|progress| progress.has_changes = true);
+        // A failover is no problem of the bucket, and the backup's age shows one that lasts.
+        if error.is_interruption() {
+            self.cycle_problem = None;
+            return;
+        }
+        let problem = error.to_string();
+        if self.cycle_problem.as_ref() != Some(&problem) {
+            tracing::error!("the backup has stopped: {problem}");
+        }
+        self.cycle_problem = Some(problem);
+    }
+
+    /// Publishes the noted problems, and then the `others`.
+    fn publish_problems<'b>(&'b self, others: impl Iterator<Item = &'b String>) {
+        let problems = self.cycle_problem.iter().chain(&self.log_problems).chain(others);
+        self.publish(|progress| progress.status.problems = problems.cloned().collect());
+    }
+}
+
+impl Drop for Reporter<'_> {
+    fn drop(&mut self) {
+        *self.served.progress.lock() = None;
+    }
+}
+
+// A writer's daily look at all objects: it finds those that are lost, and deletes those that are no longer needed.
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// The pause after a sweep that has failed.
+const SWEEP_RETRY: Duration = Duration::from_secs(3600);
+
+/// The pause after a listing that has failed. It is short, since eviction may be waiting for one.
+const LISTING_RETRY: Duration = Duration::from_secs(60);
+
+/// What a writer remembers between sweeps.
+#[derive(Debug, Default)]
+pub(super) struct Sweeper {
+    /// When the next sweep is due; `None` if it is due now.
+    pub(super) due: Option<Instant>,
+    /// Whether the bucket was listed once. Until then no log evicts, since it may have lost a pack.
+    pub(super) has_listed: bool,
+    /// What is wrong, as sentences for an operator.
+    pub(super) problems: Vec<String>,
+}
+
+/// Whether the bucket's objects could be listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Listing {
+    Succeeded,
+    Failed,
+}
+
+impl Sweeper {
+    pub(super) fn is_due(&self) -> bool {
+        self.due.is_none_or(|due| Instant::now() >= due)
+    }
+
+    /// Looks for lost objects of the current manifest.
+    async fn note_lost_objects(
+        &mut self,
+        bucket: &Bucket,
+        manifest: &Manifest,
+        losses: &mut Losses,
+    ) -> Listing {
+        self.problems.clear();
+        let missing = match find_missing(bucket, manifest).await {
+            Ok(missing) => missing,
+            Err(error) => {
+                self.note(format!("the backup can't be checked for lost objects: {error}"));
+                self.due = Some(Instant::now() + LISTING_RETRY);
+                return Listing::Failed;
+            }
+        };
+        self.has_listed = true;
+        losses.note_listing(missing);
+        if let Some(problem) = losses.problem(&bucket.url) {
+            tracing::error!("{problem}");
+        }
+        Listing::Succeeded
+    }
+
+    /// Deletes what no manifest needs. A failure only costs space, so it doesn't fail the cycle.
+    pub(super) async fn sweep(&mut self, bucket: &Bucket, root: &Root, manifest: &Manifest) {
+        let swept = sweep(bucket, root, manifest).await;
+        self.due = Some(Instant::now() + if swept.is_ok() { SWEEP_INTERVAL } else { SWEEP_RETRY });
+        match swept {
+            Ok(objects) => {
+                tracing::info!(objects, "the sweep has deleted what the bucket no longer needs");
+            }
+            Err(error) => self.note(format!("old objects can't be deleted: {error}")),
+        }
+    }
+
+    fn note(&mut self, problem: String) {
+        tracing::error!("{problem}");
+        self.problems.push(problem);
     }
 }

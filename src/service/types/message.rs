@@ -1,19 +1,20 @@
 //! Conversions between the service's types and the messages of gRPC, for servers and clients.
 
-mod bucket;
 mod catalog;
 mod groups;
 mod restore;
-mod transactions;
 
 use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::log::LogName;
 use crate::service::{
     Checksums, ClusterChange, ClusterInfo, Durability, Header, Missing, NewRecord, Offset, Record,
     ServerInfo, ServerRole,
 };
+use crate::text::bucket_status::BucketStatus;
+use crate::text::transaction_summary::TransactionSummary;
 use crate::wire::v1::{self, change_cluster_request};
 
 impl From<NewRecord> for v1::Record {
@@ -228,6 +229,74 @@ impl From<change_cluster_request::Change> for ClusterChange {
             Change::Replace(name) => ClusterChange::Replace(name),
             Change::Lead(name) => ClusterChange::Lead(Some(name).filter(|name| !name.is_empty())),
         }
+    }
+}
+
+// Converts the status of a bucket to and from its protobuf message.
+
+/// Both types have the same fields, so one list serves both directions.
+macro_rules! convert {
+    ($from:path => $to:path) => {
+        impl From<$from> for $to {
+            fn from(status: $from) -> Self {
+                Self {
+                    url: status.url,
+                    cycle: status.cycle,
+                    cut_time: status.cut_time,
+                    age_seconds: status.age_seconds,
+                    waiting_bytes: status.waiting_bytes,
+                    stored_bytes: status.stored_bytes,
+                    fenced: status.fenced,
+                    evicts: status.evicts,
+                    omits_stored_access: status.omits_stored_access,
+                    problems: status.problems,
+                }
+            }
+        }
+    };
+}
+
+convert!(BucketStatus => v1::BucketStatus);
+convert!(v1::BucketStatus => BucketStatus);
+
+// Conversions between listed transactional ids and their gRPC messages.
+
+impl From<TransactionSummary> for v1::TransactionSummary {
+    fn from(summary: TransactionSummary) -> v1::TransactionSummary {
+        let log = |(name, offset): (LogName, Offset)| v1::TransactionLog {
+            name: name.to_string(),
+            offset: offset.0,
+        };
+        v1::TransactionSummary {
+            id: summary.id,
+            state: summary.state,
+            producer_id: summary.producer_id,
+            epoch: summary.epoch,
+            timeout_ms: summary.timeout_ms,
+            started_us: summary.started_us,
+            used_us: summary.used_us,
+            logs: summary.logs.into_iter().map(log).collect(),
+            groups: summary.groups,
+        }
+    }
+}
+
+impl v1::TransactionSummary {
+    /// `None` if the name of a log isn't valid.
+    pub(crate) fn parse(self) -> Option<TransactionSummary> {
+        let log =
+            |log: v1::TransactionLog| Some((LogName::new(&log.name).ok()?, Offset(log.offset)));
+        Some(TransactionSummary {
+            logs: self.logs.into_iter().map(log).collect::<Option<_>>()?,
+            id: self.id,
+            state: self.state,
+            producer_id: self.producer_id,
+            epoch: self.epoch,
+            timeout_ms: self.timeout_ms,
+            started_us: self.started_us,
+            used_us: self.used_us,
+            groups: self.groups,
+        })
     }
 }
 

@@ -2,18 +2,20 @@
 //!
 //! Only the scrub's checks save the state, so that no read waits for that. The serialized names are part of the format.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::advice::Advice;
-use super::file_faults::FileFaults;
 use super::finding::Finding;
 use super::repairs::Repairs;
 use crate::locks::{Condvar, Mutex};
-use crate::log::{CorruptReason, FileDamage, LogError, LogId, LogName, ScrubbedDir};
+use crate::log::{
+    CorruptReason, FileDamage, FileFault, LogError, LogId, LogName, LogReader, ScrubbedDir,
+};
+use crate::text::remedy;
 
 #[derive(Debug)]
 pub(crate) struct ScrubState {
@@ -265,6 +267,89 @@ fn add(findings: &mut Vec<Finding>, found: Finding) {
     known.foreign = found.foreign.or(known.foreign);
     let both = known.offsets.take().into_iter().chain(found.offsets);
     known.offsets = both.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end));
+}
+
+/// The known damage in the files that a server's next start needs, apart from the segments of its logs. It isn't saved,
+/// because the scrub checks those files soon after each start.
+#[derive(Debug, Default)]
+pub(crate) struct FileFaults(Mutex<Vec<FileFault>>);
+
+impl FileFaults {
+    pub(crate) fn all(&self) -> Vec<FileFault> {
+        self.0.lock().clone()
+    }
+
+    /// Takes the result of a check, and logs what has changed.
+    pub(crate) fn replace(&self, found: Vec<FileFault>) {
+        let mut known = self.0.lock();
+        for new in found.iter().filter(|new| known.iter().all(|old| old.path != new.path)) {
+            tracing::error!("{}", new.message);
+        }
+        for old in known.iter().filter(|old| found.iter().all(|new| new.path != old.path)) {
+            tracing::warn!("{} was damaged, and is now sound or gone", old.path.display());
+        }
+        *known = found;
+    }
+}
+
+/// What a standalone server advises for its damage: the cheapest way that works, and then the dearer ones.
+#[derive(Debug, Default)]
+pub(super) struct Advice {
+    /// The ids of the logs that `topics restore --replace` can't mend.
+    irreplaceable: Mutex<BTreeSet<u64>>,
+}
+
+impl Advice {
+    /// Looks at the ends of the log's segments, as `verify` does for its advice.
+    pub(super) fn examine(&self, dir: &ScrubbedDir, finding: &Finding) {
+        let Ok(name) = LogName::new(&finding.log) else { return };
+        if name.is_default() || self.irreplaceable.lock().contains(&finding.log_id) {
+            return;
+        }
+        // The files of a log end before its active segment if that was deleted.
+        let is_replaceable = |log: LogReader| {
+            finding.segment.is_some_and(|base| base < log.append_offset().0)
+                && remedy::is_replaceable(&log)
+        };
+        let log = LogReader::open(&dir.path_of(&name, LogId(finding.log_id)));
+        if finding.foreign.is_some() || !log.is_ok_and(is_replaceable) {
+            self.rule_out_replacement(finding);
+        }
+    }
+
+    fn rule_out_replacement(&self, finding: &Finding) {
+        self.irreplaceable.lock().insert(finding.log_id);
+    }
+
+    /// The advice for one of `all` findings. Never blocks.
+    pub(super) fn of(&self, finding: &Finding, all: &[Finding]) -> String {
+        let restore_all = remedy::restore_all_of_server("ADDR");
+        let advice = format!(
+            "{restore_all}. If the backup lacks them, stop the server, and run `proglog repair` for this log"
+        );
+        if finding.foreign.is_some() {
+            return format!(
+                "{advice}. If the server rejects a file that you know to be the right one, stop it, and delete \
+                 logs/scrub.json"
+            );
+        }
+        let Some(topic) = topic_of(finding) else { return advice };
+
+        let irreplaceable = self.irreplaceable.lock();
+        let is_in_the_way = |other: &Finding| {
+            irreplaceable.contains(&other.log_id) && topic_of(other).as_ref() == Some(&topic)
+        };
+        if all.iter().chain([finding]).any(is_in_the_way) {
+            return advice;
+        }
+        format!("{}. If that doesn't suit you, {advice}", remedy::restore_topic(&topic, "ADDR"))
+    }
+}
+
+/// `None` for the default log.
+fn topic_of(finding: &Finding) -> Option<LogName> {
+    let name = LogName::new(&finding.log).ok()?;
+    (!name.is_default()).then(|| name.topic_name())
 }
 
 #[cfg(test)]

@@ -1,30 +1,27 @@
 //! The backend of a standalone server, which commits directly to the files of its directory.
 
-mod restore;
-mod swap;
-mod transactions;
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::{Mutex, RwLock, Semaphore};
 
 use super::slots::Slots;
 use crate::error::StableCode;
 use crate::log::access::{AccessChange, AccessOutcome};
-use crate::log::copies::restore::RestoreStep;
+use crate::log::copies::restore::{Chunk, CopiedLog, RestoreStep, RestoredLog, Swap};
 use crate::log::{
-    Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
-    ProducerEpoch, TopicChange, TransactionChange,
+    Catalog, CatalogError, Change, Cursor, CursorStatus, CursorUpdate, Log, LogEntry, LogError,
+    LogId, LogName, Offset, ProducerEpoch, TopicChange, TransactionChange,
 };
 use crate::service::vitals::Wait;
 use crate::service::{
-    Backend, BucketAction, BucketStatus, Limits, LogCopy, LogRef, LogTable, Reply, Retention,
-    ServedLog, ServiceError, TransactionCoordinator, serve_bucket_request,
+    Backend, BucketAction, BucketStatus, DiskLevel, DiskUse, Limits, LogCopy, LogRef, LogTable,
+    Reply, Retention, ServedLog, ServiceError, TransactionCoordinator, serve_bucket_request,
 };
 use crate::standalone::local::LocalLog;
-use crate::standalone::local::slot::Slot;
+use crate::standalone::local::slot::{Joining, Slot};
 use crate::standalone::local::storage::{Storage, blocking};
 use crate::wire::v1::RestoreDisk;
 
@@ -236,7 +233,7 @@ impl Backend for Direct {
 
     fn restore_disks(&self) -> Reply<'_, Vec<RestoreDisk>> {
         let level = self.storage.disk.borrow().clone();
-        Box::pin(self.with_slots(move |slots| Ok(Vec::from_iter(restore::disk(slots, &level)))))
+        Box::pin(self.with_slots(move |slots| Ok(Vec::from_iter(disk(slots, &level)))))
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {
@@ -305,4 +302,259 @@ impl Backend for Direct {
     fn begin_wait(&self) -> Option<Wait> {
         self.storage.waits.begin()
     }
+}
+
+/// The most logs that one join syncs or saves at a time.
+const MAX_PARALLEL_LOGS: usize = 16;
+
+/// Changes of transactions on a standalone server. The caller has the lock of the id, and awaits a change to its end.
+///
+/// Invariants
+/// - When a change returns, its logs agree with the catalog, even if it has failed.
+/// - Ending a transaction writes only the catalog. It opens no log, and waits for no save.
+impl Direct {
+    /// Applies a change durably, and returns the id's producer after it.
+    async fn apply_to_transaction(
+        &self,
+        id: String,
+        mut change: TransactionChange,
+    ) -> Result<Option<ProducerEpoch>, ServiceError> {
+        let (affected, joinings) = match &mut change {
+            TransactionChange::Join { logs, .. } => {
+                (logs.iter().map(|(_, id, _)| *id).collect(), self.begin_joins(logs).await?)
+            }
+            TransactionChange::SetCursors { .. } => (Vec::new(), Vec::new()),
+            _ => (logs_of(&*self.catalog().await?, &id), Vec::new()),
+        };
+        let written = self.write(Change::Transaction(id.clone(), change)).await;
+        let slots = self.slots.follow_transactions(&affected);
+        let is_join = !joinings.is_empty();
+        drop(joinings);
+        written?;
+        if is_join {
+            self.create_outcomes(&slots).await;
+        }
+        slots.into_iter().filter(|slot| slot.is_save_due()).for_each(|slot| self.save_later(slot));
+        Ok(self.catalog().await?.transaction(&id).map(|state| state.producer))
+    }
+
+    async fn catalog(&self) -> Result<Arc<Catalog>, ServiceError> {
+        match self.cached_catalog() {
+            Some(catalog) => Ok(catalog),
+            None => self.read_barrier().await,
+        }
+    }
+
+    /// Holds the stable offset of each log at its end, syncs the log, and fills in that end.
+    async fn begin_joins(
+        &self,
+        logs: &mut [(LogName, LogId, Offset)],
+    ) -> Result<Vec<Joining>, ServiceError> {
+        let begun = Vec::from_iter(logs.iter_mut().map(|log| self.begin_join(log)));
+        stream::iter(begun).buffer_unordered(MAX_PARALLEL_LOGS).try_collect().await
+    }
+
+    async fn begin_join(
+        &self,
+        (name, id, end): &mut (LogName, LogId, Offset),
+    ) -> Result<Joining, ServiceError> {
+        let slot = self.slot(name, *id).await?;
+        let joining = self.with_slots(move |_| slot.begin_join()).await?;
+        *end = joining.end;
+        Ok(joining)
+    }
+
+    /// Saves the file `outcomes` of logs that have joined for the first time. With that file, a log can detect a
+    /// catalog that was replaced by an older one.
+    async fn create_outcomes(&self, slots: &[Arc<Slot>]) {
+        let new = slots.iter().filter(|slot| !slot.has_saved_outcomes()).cloned();
+        let saves = new.map(|slot| self.run_blocking(Box::new(move || slot.create_outcomes())));
+        // A save is rejected only if the server stops, and closing a log saves the file, too.
+        stream::iter(Vec::from_iter(saves)).buffer_unordered(MAX_PARALLEL_LOGS).count().await;
+    }
+
+    fn save_later(&self, slot: Arc<Slot>) {
+        let permits = Arc::clone(&self.blocking);
+        tokio::spawn(async move {
+            if let Ok(permit) = permits.acquire_owned().await {
+                tokio::task::spawn_blocking(move || (slot.save_aborts(), permit));
+            }
+        });
+    }
+}
+
+/// The logs in the open transaction of an id.
+fn logs_of(catalog: &Catalog, id: &str) -> Vec<LogId> {
+    let open = catalog.transaction(id).and_then(|state| state.open.as_ref());
+    open.iter().flat_map(|open| open.logs.values()).map(|(id, _)| *id).collect()
+}
+
+/// The steps of a restore on a standalone server, which `log/copies/restore` explains.
+///
+/// Each step excludes all other changes of logs. So no chunk overlaps with its own retry, or arrives after publishing.
+impl Direct {
+    async fn take_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
+        if step.needs_space() {
+            self.check_disk()?;
+        }
+        let level = self.storage.disk.borrow().clone();
+        self.alter(move |slots| match step {
+            RestoreStep::Begin(logs) => begin(slots, &logs),
+            RestoreStep::Append(name, id, chunk) => {
+                let n_bytes = chunk.frames().len() as u64;
+                disk(slots, &level).map_or(Ok(()), |disk| disk.check(n_bytes))?;
+                append(slots, &name, id, chunk)
+            }
+            RestoreStep::Publish(logs) => publish(slots, &logs),
+            RestoreStep::Swap(request) => {
+                finish_all(slots, &request.restored())?;
+                swap(slots, &request)
+            }
+            RestoreStep::Cancel(topics) => {
+                slots.execute(&slots.directory.catalog()?.plan_cancellation(&topics))
+            }
+        })
+        .await
+    }
+}
+
+/// Measures the disk anew, since a restore can write much between two checks of its `level`. `None` if the server
+/// doesn't watch its disk.
+fn disk(slots: &Slots, level: &DiskLevel) -> Option<RestoreDisk> {
+    let last = level.usage?;
+    let dir = slots.default.if_open(|log| log.path().to_owned())?;
+    let room_bytes = DiskUse::measure(&dir).unwrap_or(last).room_for_restore(level.watermarks);
+    Some(RestoreDisk { room_bytes, ..RestoreDisk::default() })
+}
+
+fn begin(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
+    let catalog = slots.directory.catalog()?;
+    slots.execute(
+        &catalog.plan_staging(&RestoredLog::entries(logs), slots.directory.config.max_logs)?,
+    )
+}
+
+fn append(slots: &Slots, name: &LogName, id: LogId, chunk: Chunk) -> Result<(), LogError> {
+    let catalog = slots.directory.catalog()?;
+    let entry = catalog.find_staged(name, id)?;
+    let max_record_bytes = slots.directory.log_config.max_record_bytes;
+    slots
+        .get(entry)?
+        .changing(|log| log.append_chunk(chunk, catalog.pack_layout(entry), max_record_bytes))
+}
+
+fn publish(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
+    finish_all(slots, logs)?;
+    slots.directory.commit(RestoredLog::change_to_publish(logs))
+}
+
+fn finish_all(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
+    let catalog = slots.directory.catalog()?;
+    if !catalog.has_published(&RestoredLog::entries(logs)) {
+        for log in logs {
+            let slot = slots.get(catalog.find_staged(&log.entry.name, log.entry.id)?)?;
+            slot.changing(|files| finish(files, log))?;
+        }
+    }
+    Ok(())
+}
+
+/// Makes a staged log durable, and removes the gap before its start.
+fn finish(files: &Log, log: &RestoredLog) -> Result<(), LogError> {
+    files.resume()?;
+    log.check_end(files.append_offset())?;
+    files.sync()?;
+    let start = log.offsets.start;
+    files.truncate_before(start)?;
+    if files.first_local() != start {
+        let reason =
+            format!("the first chunk of {} doesn't end at its start, {start}", log.entry.name);
+        return Err(CatalogError::bad_restore(reason).into());
+    }
+    Ok(())
+}
+
+// Swaps staged logs for the live ones of their topics, on a standalone server.
+//
+// 1. Close the gates of the live and the staged logs, and wait for the groups that are being written.
+// 2. Compare the ends of the live logs with those that were copied, and commit the change.
+// 3. Open the gates of the logs that the catalog now lists, once it is known to be durable.
+//
+// Invariant: no append is acknowledged by a log that a restart could find deleted or hidden.
+
+/// The staged logs have to be durable. The caller keeps all other changes of logs out.
+fn swap(slots: &Slots, request: &Swap) -> Result<(), LogError> {
+    let catalog = slots.directory.catalog()?;
+    let change = request.change();
+    let entries = Vec::from_iter(request.successors.iter().map(|log| &log.entry));
+    if catalog.has_published(&entries) {
+        return slots.directory.commit(change);
+    }
+    // No append is rejected for a swap that the catalog's rules forbid anyway.
+    catalog.edits_of(&change)?;
+    let slot_of = |log: &LogEntry| slots.get(catalog.find_stored(&log.name, Some(log.id))?);
+    let live = request.live.iter().map(|log| slot_of(&log.entry)).collect::<Result<Vec<_>, _>>()?;
+    let staged = entries.iter().copied().map(slot_of).collect::<Result<Vec<_>, _>>()?;
+
+    for slot in live.iter().chain(&staged) {
+        slot.gate.close(CatalogError::TopicPaused { name: slot.name.topic().to_owned() }.into());
+    }
+    let compared = live.iter().zip(&request.live).try_for_each(|(slot, log)| compare(slot, log));
+    let swapped = compared.and_then(|()| slots.directory.commit(change));
+    if request.may_pause
+        && matches!(swapped, Err(LogError::Catalog(CatalogError::TopicBusy { .. })))
+    {
+        live.iter().for_each(|slot| slot.gate.pause());
+    }
+
+    match settle(slots).and_then(|()| slots.directory.catalog()) {
+        Ok(catalog) if catalog.has_published(&entries) => {
+            staged.iter().for_each(|slot| slot.gate.open());
+            retire(slots, &live)
+        }
+        Ok(_) => {
+            live.iter().for_each(|slot| slot.gate.open());
+            swapped
+        }
+        Err(error) => {
+            tracing::error!(
+                %error,
+                "it is unknown whether a topic was replaced, so it rejects appends until the server is restarted"
+            );
+            let rejection = LogError::Failed { cause: Box::new(error.clone()) };
+            live.iter().chain(&staged).for_each(|slot| slot.gate.close(rejection.clone()));
+            Err(error)
+        }
+    }
+}
+
+/// Fails unless a live log, whose gate is closed, has only the records that were copied.
+fn compare(slot: &Arc<Slot>, copied: &CopiedLog) -> Result<(), LogError> {
+    copied.check_end(slot.append_offset())?;
+    slot.with_log(|log| {
+        // A damaged log may have acknowledged records behind the end that it shows.
+        log.refusal().map_or(Ok(()), Err)?;
+        Ok(copied.check_tag(log.read_frames(copied.end..copied.end)?.previous_tag)?)
+    })
+}
+
+/// Makes the catalog in memory the durable one. After a failed write, a power cut could bring back either version.
+fn settle(slots: &Slots) -> Result<(), LogError> {
+    if slots.directory.served.is_durable() {
+        return Ok(());
+    }
+    slots.directory.commit(Change::All(Vec::new()))
+}
+
+/// Closes the replaced logs, and removes their files.
+fn retire(slots: &Slots, replaced: &[Arc<Slot>]) -> Result<(), LogError> {
+    let mut deletions = Vec::new();
+    for slot in replaced {
+        // A Kafka batch that has just found this log needs a transient error, so that the next can't overtake it.
+        slot.gate.pause();
+        slot.gate.close(CatalogError::LogReplaced { name: slot.name.to_string() }.into());
+        deletions.push(Change::Delete { name: slot.name.clone(), id: slot.id });
+    }
+    slots.directory.logs.note_deletions(&deletions);
+    slots.finish(&deletions)
 }

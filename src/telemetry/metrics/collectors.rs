@@ -8,6 +8,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::metrics::histogram::Histogram;
 
 /// Reads a current value.
 pub(super) type Probe<T> = Box<dyn Fn() -> T + Send + Sync>;
@@ -133,4 +134,17 @@ pub(super) fn family<'a>(
         true => write(&mut encoder, value),
         false => write(&mut encoder.encode_family(labels)?, value),
     })
+}
+
+// The buckets that all histograms of durations share.
+
+/// The buckets' upper bounds in seconds, from the latency of a memory copy to the latency of a failing disk.
+const BOUNDS: [f64; 17] = [
+    0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0,
+    2.5, 5.0, 10.0,
+];
+
+/// Creates a histogram of seconds.
+pub(super) fn histogram() -> Histogram {
+    Histogram::new(BOUNDS)
 }

@@ -8,7 +8,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
-use super::durations;
+use super::collectors;
 use crate::locks::Mutex;
 
 /// The counters and histograms of one log.
@@ -97,7 +97,7 @@ impl LogMetrics {
 
     pub(super) fn register(registry: &mut Registry) -> LogMetrics {
         let mut durations =
-            |name: &str, help: &str| registered(registry, name, help, durations::histogram());
+            |name: &str, help: &str| registered(registry, name, help, collectors::histogram());
         LogMetrics {
             append_duration: durations(
                 "proglog_append_duration_seconds",

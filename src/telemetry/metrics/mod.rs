@@ -4,12 +4,10 @@
 mod bucket;
 mod collectors;
 mod disk;
-mod durations;
 mod exposition;
 mod health;
 mod log;
 mod log_set;
-mod part;
 mod process;
 mod raft;
 mod registry;

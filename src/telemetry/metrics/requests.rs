@@ -12,7 +12,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-use super::durations;
+use super::collectors;
 
 /// The protocol of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -132,7 +132,7 @@ impl RequestMetrics {
             connections_delayed: Family::default(),
             connections_rejected: Family::default(),
             requests: Family::default(),
-            durations: Family::new_with_constructor(durations::histogram),
+            durations: Family::new_with_constructor(collectors::histogram),
             fetched: FetchMetrics::register(registry),
         };
         for protocol in [Protocol::Http, Protocol::Grpc].map(Protocol::as_str) {

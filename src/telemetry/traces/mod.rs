@@ -2,11 +2,10 @@
 
 mod context;
 mod export;
-mod http_export;
 mod span;
 
 pub use context::{TraceContext, continue_from, pass_on};
+pub(crate) use export::HttpExport;
 pub use export::Traces;
 pub(crate) use export::retry_policy;
-pub(crate) use http_export::HttpExport;
 pub use span::{SPANS, note_answer, request_span};

@@ -7,15 +7,13 @@
 //! Bytes are in `text` if they are UTF-8, and otherwise as base64 in `value`. So every record can be printed and
 //! appended again without loss.
 
-mod application_json;
 mod document;
 mod parse;
 mod print;
 #[cfg(test)]
 mod tests;
-mod timestamp;
 
-pub(crate) use application_json::is_application_json;
 pub(crate) use document::{MAX_DOCUMENT_RECORDS, parse_document};
+pub(crate) use parse::is_application_json;
 pub(crate) use parse::{FromJson, parse};
 pub(crate) use print::{write, write_object, write_of_partition};

@@ -1,7 +1,7 @@
 //! Parsing a line of JSON into a record. The parser is strict: an unknown field, a repeated one, and one of the wrong
 //! type are errors, since ignoring them would lose what the user meant.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 
 use base64::Engine;
@@ -10,11 +10,12 @@ use serde::Deserialize;
 use serde::de::{Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::error::Category;
 
-use super::timestamp::Timestamp;
 use crate::log::{Header, Reserved, TYPE_DATA, TYPE_LOST};
 use crate::records::{NewRecord, TopicRecord};
 use crate::text::byte_order_mark::without_mark;
+use crate::text::calendar_time::parse_timestamp;
 use crate::text::object::{from_object, parse_object_str};
+use crate::text::unix_time::{self, LAST_US};
 
 /// The expected form of a line and of an element of `records`, for messages.
 pub(super) const RECORD: &str = "a record as an object such as {\"text\":\"hello\"}";
@@ -248,5 +249,125 @@ impl<'de> Deserialize<'de> for HeaderList {
             }
         }
         deserializer.deserialize_any(HeaderListVisitor)
+    }
+}
+
+// The `timestamp` of a record in JSON: a date, or a Unix time in any unit.
+
+/// The timestamp of a record.
+#[derive(Clone, Copy)]
+pub(super) enum Timestamp {
+    /// A time in Unix microseconds.
+    Known(u64),
+    /// A Unix time in an unknown unit.
+    Number(u64),
+}
+
+impl Timestamp {
+    /// Converts the timestamp to Unix microseconds. `is_printed` means that this program printed the line. It prints
+    /// a time as a number only if it is too late for a date, and then in microseconds.
+    pub(super) fn to_micros(self, is_printed: bool) -> Result<u64, String> {
+        match self {
+            Timestamp::Known(micros) => Ok(micros),
+            Timestamp::Number(number) if is_printed && number > LAST_US => Ok(number),
+            // A number that fits no unit counts as microseconds.
+            Timestamp::Number(number) => unix_time::to_micros(number)
+                .or_else(|| (number <= LAST_US).then_some(number))
+                .ok_or_else(|| no_time(number)),
+        }
+    }
+}
+
+fn no_time(number: impl fmt::Display) -> String {
+    format!("timestamp: {number} is no Unix time, whether in seconds or finer units")
+}
+
+impl<'de> Deserialize<'de> for Timestamp {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
+        struct TimestampVisitor;
+        impl Visitor<'_> for TimestampVisitor {
+            type Value = Timestamp;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str(
+                    "a time such as \"2026-11-24T01:42:59Z\" or a Unix time as the timestamp",
+                )
+            }
+
+            fn visit_str<E: Error>(self, text: &str) -> Result<Timestamp, E> {
+                parse_timestamp(text)
+                    .map(Timestamp::Known)
+                    .map_err(|message| E::custom(format_args!("timestamp: {message}")))
+            }
+
+            fn visit_u64<E: Error>(self, number: u64) -> Result<Timestamp, E> {
+                Ok(Timestamp::Number(number))
+            }
+
+            fn visit_i64<E: Error>(self, number: i64) -> Result<Timestamp, E> {
+                Err(E::custom(format_args!("timestamp: {number} is before 1970")))
+            }
+
+            fn visit_f64<E: Error>(self, number: f64) -> Result<Timestamp, E> {
+                let micros = unix_time::fraction_to_micros(number);
+                micros.map(Timestamp::Known).ok_or_else(|| E::custom(no_time(number)))
+            }
+        }
+        deserializer.deserialize_any(TimestampVisitor)
+    }
+}
+
+// Recognizing the JSON of an application. It isn't a record, but may be meant as the value of one.
+
+/// The fields of records, and `missing`, which stands for records that a server couldn't read.
+const RECORD_FIELDS: [&str; 13] = [
+    "log",
+    "partition",
+    "text",
+    "value",
+    "key",
+    "headers",
+    "timestamp",
+    "created_ms",
+    "type",
+    "offset",
+    "term",
+    "decoded",
+    "missing",
+];
+
+/// Whether a line that isn't a record is valid JSON of an application. The error can then say how to append it as it
+/// is.
+pub(crate) fn is_application_json(line: &[u8]) -> bool {
+    let Ok(line) = without_mark(line) else { return false };
+    match serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(line) {
+        Ok(fields) => {
+            fields.is_empty() || fields.keys().any(|name| !RECORD_FIELDS.contains(&name.as_str()))
+        }
+        Err(_) => serde_json::from_slice::<IgnoredAny>(line).is_ok(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn typos_and_broken_lines_are_no_application_json() {
+        for line in [
+            r#"{"level":"info","msg":"x"}"#,
+            r#"{"text":"hello","user":7}"#,
+            r#"[1,2]"#,
+            r#""x""#,
+            "5",
+            "{}",
+        ] {
+            assert!(is_application_json(line.as_bytes()), "{line}");
+        }
+        for line in
+            [r#"{"text":1}"#, r#"{"key":"a"}"#, r#"{"missing":{}}"#, r#"{"level":"#, "hello", ""]
+        {
+            assert!(!is_application_json(line.as_bytes()), "{line}");
+        }
     }
 }

@@ -1,15 +1,18 @@
 //! Writes the record batches of a fetch response. A stored batch only gets a new header. Other batches are built from
 //! the stored records, which are borrowed from their frames.
 
-mod batches;
-mod in_place;
+use std::mem;
+use std::ops::Range;
 
-pub(crate) use self::batches::Batches;
 use super::batch_header::{
-    APPEND_TIME_BIT, BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT,
+    APPEND_TIME_BIT, BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT, take_batch,
 };
+use super::compressor::compress_batch;
 use super::spare_buffers::SPARE_BUFFERS;
-use crate::log::{BatchSummary, RecordRef, Reserved, StoredFrame};
+use crate::log::{
+    BatchCodec, BatchInBuffer, BatchRun, BatchSummary, Offset, RecordRef, Reserved, RunEnd,
+    StoredBatch, StoredFrame,
+};
 
 /// A stored record as Kafka's clients see it.
 pub(crate) struct FetchedRecord<'a> {
@@ -298,6 +301,175 @@ pub(crate) fn abort_marker(offset: u64) -> Vec<u8> {
     header.add(offset, -1);
     header.write_to(&mut batch);
     batch
+}
+
+/// Takes stored batches without copying them. Their frames are read into the buffer of the response, and Kafka's header
+/// is written over the fields before each batch's records. The rest of those fields is a gap, which isn't sent.
+///
+/// A spare buffer isn't cleared first, because the read would overwrite the zeros at once. So its gaps and its end
+/// may hold bytes of an earlier response. Only the pieces are sent, and all their bytes were verified or newly written.
+impl BatchWriter {
+    /// Adds the batches of a run while `allows` accepts them, and while their frames fit within the limit. Returns the
+    /// offset after the last one, if there was any.
+    pub(crate) fn push_run(
+        &mut self,
+        run: &mut BatchRun,
+        allows: impl Fn(&StoredBatch) -> bool,
+    ) -> (Option<Offset>, RunEnd) {
+        self.end_batch();
+        self.batches.list_pieces();
+
+        let max_len = self.options.max_bytes;
+        // The fields before the records of a single frame are shorter than the header.
+        let mut start = self.batches.end_of_pieces() + HEADER_BYTES;
+        if start + run.first_bytes() > max_len {
+            return (None, RunEnd::NoRoom(HEADER_BYTES + run.first_bytes()));
+        }
+
+        let capacity = max_len.min(start + run.available_bytes());
+        if self.is_empty() {
+            self.batches.bytes = SPARE_BUFFERS.take(capacity);
+        }
+        self.batches.bytes.reserve_exact(capacity.saturating_sub(self.batches.bytes.len()));
+
+        let mut next = None;
+        let end = loop {
+            match self.push_next(run, start, &allows) {
+                Ok((offset, end_of_frame)) => {
+                    next = Some(offset);
+                    start = end_of_frame;
+                }
+                Err(end) => break end,
+            }
+        };
+
+        if self.is_empty() {
+            SPARE_BUFFERS.give_back(mem::take(&mut self.batches.bytes));
+        }
+        (next, end)
+    }
+
+    /// Adds the batch whose frame goes to `start` in the buffer. Returns the offset after it, and the end of its frame.
+    fn push_next(
+        &mut self,
+        run: &mut BatchRun,
+        start: usize,
+        allows: impl Fn(&StoredBatch) -> bool,
+    ) -> Result<(Offset, usize), RunEnd> {
+        let first_free = self.batches.end_of_pieces();
+        let BatchInBuffer { stored, records, end } =
+            run.read_next(&mut self.batches.bytes, start, self.options.max_bytes)?;
+        let batch = stored.batch;
+        let piece = records.start - HEADER_BYTES..records.end;
+        // A frame leaves out the fields that are 0, so in rare cases the header would reach into the batch before it.
+        if !allows(&batch) || piece.start < first_free {
+            return Err(RunEnd::NeedsScan);
+        }
+        let header = BatchHeader::of_stored(&stored);
+        self.batches.bytes[piece.start..records.start].copy_from_slice(&header);
+        self.batches.pieces.push(piece);
+        self.count_stored(&batch.summary);
+        self.gap_bytes = records.end - self.batches.n_bytes;
+        Ok((batch.end(), end))
+    }
+}
+
+// The buffer with one partition's batches for a response. It may have small gaps, which saves moving the batches.
+
+/// Finished batches. Without records there are none, because an empty batch breaks some clients.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Batches {
+    pub(crate) bytes: Vec<u8>,
+    /// The parts of the buffer that are sent, each with whole batches. If there are none, all of it is sent.
+    pub(crate) pieces: Vec<Range<usize>>,
+    /// The length that counts towards the limits of a fetch. Batches that were built may still be compressed.
+    pub(crate) n_bytes: usize,
+    /// The part of that length which belongs to stored batches. Those are sent as they are.
+    pub(crate) stored_bytes: usize,
+    pub(crate) n_records: u64,
+    /// How many of the records are in stored batches.
+    pub(crate) n_stored_records: u64,
+    /// The bytes of keys, values and headers.
+    pub(crate) content_bytes: u64,
+}
+
+impl Batches {
+    /// The memory that the batches take until they are sent.
+    pub(crate) const fn memory_bytes(&self) -> usize {
+        if self.pieces.is_empty() { self.bytes.len() } else { self.bytes.capacity() }
+    }
+
+    /// Compresses each batch that is uncompressed, and gains from it. That leaves a gap after the batch.
+    pub(crate) fn compress(&mut self, codec: BatchCodec) {
+        let had_gaps = !self.pieces.is_empty();
+        self.list_pieces();
+        for piece in mem::take(&mut self.pieces) {
+            let mut start = piece.start;
+            while let Some(batch) = take_batch(&mut &self.bytes[start..piece.end]) {
+                let end = start + batch.len();
+                let n_bytes = compress_batch(codec, &mut self.bytes[start..end]);
+                match self.pieces.last_mut() {
+                    Some(last) if last.end == start => last.end += n_bytes,
+                    _ => self.pieces.push(start..start + n_bytes),
+                }
+                start = end;
+            }
+        }
+
+        // The budget for responses has counted only the length of a buffer without gaps, so it has to stay one.
+        if had_gaps { self.limit_waste() } else { self.close_gaps() }
+    }
+
+    /// Makes a buffer without gaps one piece, so that others can follow.
+    fn list_pieces(&mut self) {
+        if self.pieces.is_empty() && !self.bytes.is_empty() {
+            self.pieces.push(0..self.bytes.len());
+        }
+    }
+
+    /// Drops the bytes after the last piece, so that a batch can be appended to it.
+    fn truncate_to_pieces(&mut self) {
+        if let Some(last) = self.pieces.last() {
+            self.bytes.truncate(last.end);
+        }
+    }
+
+    /// Adds the batch that was appended since [`Batches::truncate_to_pieces`] to the last piece.
+    fn extend_last_piece(&mut self) {
+        if let Some(last) = self.pieces.last_mut() {
+            last.end = self.bytes.len();
+        }
+    }
+
+    fn end_of_pieces(&self) -> usize {
+        self.pieces.last().map_or(0, |piece| piece.end)
+    }
+
+    /// Moves the batches together.
+    fn close_gaps(&mut self) {
+        let mut len = 0;
+        for piece in mem::take(&mut self.pieces) {
+            self.bytes.copy_within(piece.clone(), len);
+            len += piece.len();
+        }
+        self.bytes.truncate(len);
+    }
+
+    /// Keeps the memory below one and a half times what is sent, as the budget for responses expects. Up to there the
+    /// buffer keeps its size, so that it can serve the next response.
+    fn limit_waste(&mut self) {
+        if self.pieces.is_empty() {
+            return;
+        }
+        let len = self.end_of_pieces();
+        let n_sent: usize = self.pieces.iter().map(Range::len).sum();
+        if len - n_sent > len / 16 {
+            self.close_gaps();
+        } else if self.bytes.capacity() > len + len / 3 {
+            self.bytes.truncate(len);
+            self.bytes.shrink_to_fit();
+        }
+    }
 }
 
 #[cfg(test)]

@@ -1,28 +1,28 @@
 //! One run of `backup` or `restore`: repeats the engine's passes, shows their progress, and chooses the exit code.
 
 use std::collections::BTreeSet;
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
 use indicatif::ProgressBar;
+use serde_json::json;
 
 use super::age_watch::SharedTime;
-use super::report;
-use crate::backup::{self, BackupError, Observer, Options, Outcome, Session};
+use crate::backup::{self, BackupError, Copied, Observer, Options, Outcome, Session};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{counted, named, print_json};
 use crate::cli::reporting::place::Place;
 use crate::cli::reporting::progress;
 use crate::cli::reporting::retention_notes::note_fast_codecs;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::stop::Stop;
-use crate::error::ErrorClass;
-use crate::error::StableCode;
+use crate::error::{ErrorClass, StableCode};
 use crate::locks::Mutex;
-use crate::log::LogEntry;
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::as_of::AsOf;
+use crate::log::{LogEntry, LogName};
 
 /// The pause between two passes of `--follow`.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -97,9 +97,9 @@ impl<'a> Run<'a> {
                 });
             }
 
-            report::warn_of_uncompared(&outcome, &mut warned);
-            report::warn_of_lost_deletes(&outcome);
-            report::warn_of_missing_ids(&outcome, &previous);
+            warn_of_uncompared(&outcome, &mut warned);
+            warn_of_lost_deletes(&outcome);
+            warn_of_missing_ids(&outcome, &previous);
             if is_first && ended.is_ok() {
                 self.note_new_copy(session);
             }
@@ -109,13 +109,13 @@ impl<'a> Run<'a> {
             }
             let mut changed = outcome.logs.iter().filter(|log| is_first || log.has_changed());
             let printed = match ended {
-                Ok(()) => changed.try_for_each(|log| report::print_log(log, context, out)),
+                Ok(()) => changed.try_for_each(|log| print_log(log, context, out)),
                 Err(_) => Ok(()),
             };
 
             let mut failures = Vec::from_iter(outcome.failures.iter().map(Failure::from));
             if follows && ended.is_ok() && printed.is_ok() && outcome.may_continue() {
-                report::print_failures(&failures, &previous_failures, context);
+                print_failures(&failures, &previous_failures, context);
                 previous = outcome;
                 previous_failures = failures;
                 is_first = false;
@@ -131,7 +131,7 @@ impl<'a> Run<'a> {
                     .or(Some(signal)),
                 Err(failure) => Some(failure),
             };
-            report::print_failures(&failures, &previous_failures, context);
+            print_failures(&failures, &previous_failures, context);
             failure.map_or(Ok(()), Err)?;
             return Ok(printed?);
         }
@@ -180,5 +180,112 @@ impl Observer for Run<'_> {
 
     fn end_progress(&self) {
         std::mem::replace(&mut *self.bar.lock(), ProgressBar::hidden()).finish_and_clear();
+    }
+}
+
+// Prints what a pass has done: a line for each log, its warnings, and its failures.
+
+fn print_log(log: &Copied, context: &Context, out: &mut impl Write) -> io::Result<()> {
+    let Copied { name, offsets, n_copied, n_lost, n_pruned, set_aside, .. } = log;
+    if context.is_json() {
+        let mut document = json!({
+            "log": name.as_str(),
+            "lowest_offset": offsets.as_ref().map(|offsets| offsets.start.0),
+            "next_offset": offsets.as_ref().map(|offsets| offsets.end.0),
+            "copied": n_copied,
+            "lost": n_lost,
+            "pruned": n_pruned,
+            "deleted": offsets.is_none(),
+            "set_aside": set_aside.as_ref().map(|dir| dir.display().to_string()),
+        });
+        if log.is_uncompared {
+            document["uncompared"] = true.into();
+        }
+        if log.may_lack_deletes {
+            document["may_lack_deletes"] = true.into();
+        }
+        if log.may_lack_ids {
+            document["may_lack_transactional_ids"] = true.into();
+        }
+        return print_json(out, &document);
+    }
+
+    let Some(offsets) = offsets else {
+        let fate = if set_aside.is_some() {
+            "set aside, because the source has replaced its topic"
+        } else {
+            "deleted, because the source has deleted it"
+        };
+        return writeln!(out, "{name}: {fate}").and_then(|()| out.flush());
+    };
+
+    write!(out, "{name}: {} copied", counted(*n_copied, "record"))?;
+    for (n_records, what) in [(n_lost, "marked as lost"), (n_pruned, "pruned")] {
+        if *n_records > 0 {
+            write!(out, ", {n_records} {what}")?;
+        }
+    }
+    if set_aside.is_some() {
+        write!(out, ", an older log of this name set aside")?;
+    }
+    writeln!(out, "; lowest offset {}, next offset {}", offsets.start, offsets.end)?;
+    out.flush()
+}
+
+/// Warns of the copies that couldn't be compared with the source, unless this run has `warned` of them already.
+fn warn_of_uncompared(outcome: &Outcome, warned: &mut BTreeSet<LogName>) {
+    let uncompared = outcome.logs.iter().filter(|log| log.is_uncompared).map(|log| &log.name);
+    let new = Vec::from_iter(
+        uncompared.filter(|name| warned.insert(LogName::clone(name))).map(LogName::as_str),
+    );
+    if let Some(logs) = named("log", &new) {
+        tracing::warn!(
+            "{logs}: the backup can't be compared with the source, because the records for that are removed or \
+             lost. If the source was replaced or restored, start another backup in a new directory"
+        );
+    }
+    let new = Vec::from_iter(
+        outcome
+            .hidden
+            .iter()
+            .filter(|name| warned.insert(LogName::clone(name)))
+            .map(LogName::as_str),
+    );
+    if let Some(logs) = named("log", &new) {
+        tracing::warn!(
+            "{logs}: not listed by the source, so the backup may be out of date. Check the permission `consume`"
+        );
+    }
+}
+
+/// Warns of the copies that may have keys which the source has deleted.
+fn warn_of_lost_deletes(outcome: &Outcome) {
+    let logs = outcome.logs.iter().filter(|log| log.may_lack_deletes);
+    if let Some(logs) = named("log", &Vec::from_iter(logs.map(|log| log.name.as_str()))) {
+        tracing::warn!(
+            "{logs}: a repair of the source has discarded records that the backup lacks, so a restore may bring back \
+             deleted keys and outdated values. To avoid that, start another backup in a new directory"
+        );
+    }
+}
+
+/// Warns of missing transactional ids, unless the `previous` pass has lacked them, too.
+fn warn_of_missing_ids(outcome: &Outcome, previous: &Outcome) {
+    let may_lack_ids = |outcome: &Outcome| outcome.logs.iter().any(|log| log.may_lack_ids);
+    if may_lack_ids(outcome) && !may_lack_ids(previous) {
+        tracing::warn!(
+            "the backup may lack transactional ids, which Flink needs after a restore: the ACL hides them, so ask for \
+             `consume` on `transaction:ID` or on `*`"
+        );
+    }
+}
+
+/// Prints the failures of a pass, except those that the `previous` pass had, too.
+fn print_failures(failures: &[Failure], previous: &[Failure], context: &Context) {
+    for failure in failures {
+        let log = failure.fields.get("log");
+        if !previous.iter().any(|old| old.code == failure.code && old.fields.get("log") == log) {
+            context.report(failure.clone());
+        }
     }
 }

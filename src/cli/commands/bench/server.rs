@@ -1,28 +1,30 @@
 //! `bench --server` and `--http`: measures a server with one client, then with many at once. Each call has one record,
 //! and the server acknowledges an append as its fsync policy allows.
 
-mod caller;
+pub(super) mod caller;
 mod http;
-mod reach;
-mod report;
-pub(super) mod target;
 
-use std::io::Write;
+use std::io::{self, Write};
+use std::time::Duration;
 
+use bytes::Bytes;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use serde::Serialize;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
-use self::caller::{Caller, Callers};
-use self::report::ServerReport;
-use self::target::{ServerBench, Service};
-use super::floor;
-use super::scratch_dir;
+use self::caller::{Caller, Callers, ServerBench, Service};
 use super::workload::{Measurement, StopFlag, Workload};
+use super::{floor, scratch_dir};
+use crate::cli::commands::bench::report::{Statistics, print_row};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::error::StableCode;
+use http::Poster;
 
 /// The number of records that are synced one by one on this machine, for comparison.
 const FLOOR_RECORDS: u64 = 500;
@@ -41,7 +43,7 @@ impl ServerBench<'_> {
         let one = self.workload(1, self.n_records.div_ceil(10));
         let many = self.workload(self.n_clients, self.n_records);
         let callers = runtime.block_on(async {
-            let servers = reach::reachable(self.service, context).await?;
+            let servers = reachable(self.service, context).await?;
             Callers::connect(self.service, servers, &many).await
         })?;
         let one = runtime.block_on(measure(&callers, &one, stop))?;
@@ -133,4 +135,151 @@ async fn next(
             () = pause => stop.check()?,
         }
     }
+}
+
+// Finds out which of several servers respond. The clients are spread over these.
+
+/// How long the other servers may take once the first has responded.
+const MAX_DELAY: Duration = Duration::from_secs(1);
+
+/// Returns the addresses of those servers that respond. The others are named in notes.
+async fn reachable(service: Service<'_>, context: &Context) -> Result<Vec<String>, Failure> {
+    let all: Vec<&str> = service.addresses().split(',').map(str::trim).collect();
+    if let [only] = all[..] {
+        // A single address isn't probed: the benchmark's first client reports a failure in more detail.
+        return Ok(vec![only.to_owned()]);
+    }
+    let mut servers = Vec::new();
+    for (address, reached) in all.iter().zip(reach_all(service, &all).await) {
+        match reached {
+            Ok(()) => servers.push((*address).to_owned()),
+            Err(reason) => context.note(&format!("{address} is left out: {reason}")),
+        }
+    }
+    if servers.is_empty() {
+        let message = format!("none of {} can be reached", service.addresses());
+        return Err(Failure::new(StableCode::Unavailable, message));
+    }
+    Ok(servers)
+}
+
+async fn reach_all(service: Service<'_>, all: &[&str]) -> Vec<Result<(), String>> {
+    let reach = async |(place, address): (usize, &&str)| match service {
+        Service::Post(_) => (place, Poster::connect(address, Bytes::new()).await.map(drop)),
+        _ => (place, caller::connect(address).await.map(drop)),
+    };
+    let mut attempts: FuturesUnordered<_> = all.iter().enumerate().map(&reach).collect();
+    let mut results = vec![Err("it doesn't respond".to_owned()); all.len()];
+    let mut deadline = None;
+    loop {
+        let next = match deadline {
+            Some(deadline) => timeout_at(deadline, attempts.next()).await.unwrap_or_default(),
+            None => attempts.next().await,
+        };
+        let Some((place, reached)) = next else { return results };
+        if reached.is_ok() {
+            deadline.get_or_insert(Instant::now() + MAX_DELAY);
+        }
+        results[place] = reached.map_err(|failure| failure.message);
+    }
+}
+
+// Prints the results for a server: with one client, with many, and for comparison the time that this machine's disk
+// takes to sync.
+
+/// Everything about one run.
+struct ServerReport<'a> {
+    bench: &'a ServerBench<'a>,
+    one: Measurement,
+    many: Measurement,
+    fdatasync: Option<Measurement>,
+    /// The directory in which `fdatasync` was measured.
+    dir: Option<String>,
+}
+
+impl ServerReport<'_> {
+    fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
+        if context.is_json() { print_json(out, &self.document()) } else { self.print_text(out) }
+    }
+
+    fn print_text(&self, out: &mut impl Write) -> io::Result<()> {
+        let (name, protocol, address) = self.names();
+        writeln!(
+            out,
+            "{name}: {}{}, one a call; {protocol} at {address}\n",
+            counted(self.many.n_records, "record"),
+            self.record_bytes()
+                .map(|bytes| format!(" of {}", binary_bytes(bytes)))
+                .unwrap_or_default(),
+        )?;
+        writeln!(
+            out,
+            "{name:<12}{:>12}{:>10}{:>10}{:>10}{:>10}",
+            "records/s", "MB/s", "p50", "p99", "p99.9"
+        )?;
+        print_row("1 client", &self.one, out)?;
+        print_row(&counted(self.bench.n_clients, "client"), &self.many, out)?;
+        writeln!(out, "{:<12}{:>12.2}", "ratio", self.ratio())?;
+        if let (Some(fdatasync), Some(dir)) = (&self.fdatasync, &self.dir) {
+            print_row("fdatasync", fdatasync, out)?;
+            writeln!(
+                out,
+                "fdatasync is one thread that syncs each record to a plain file of this machine, in {dir}"
+            )?;
+        }
+        out.flush()
+    }
+
+    /// The size of a record. `None` for reads, because the records of a server may have any size.
+    fn record_bytes(&self) -> Option<u64> {
+        let is_read = matches!(self.bench.service, Service::Consume(_));
+        (!is_read).then_some(self.bench.record_bytes)
+    }
+
+    fn ratio(&self) -> f64 {
+        self.many.records_per_second() / self.one.records_per_second().max(1e-9)
+    }
+
+    const fn names(&self) -> (&'static str, &'static str, &str) {
+        match self.bench.service {
+            Service::Produce(address) => ("append", "gRPC", address),
+            Service::Consume(address) => ("read", "gRPC", address),
+            Service::Post(address) => ("append", "HTTP", address),
+        }
+    }
+
+    fn document(&self) -> ServerBenchDocument<'_> {
+        let (bench, protocol, server) = self.names();
+        ServerBenchDocument {
+            bench,
+            protocol,
+            server,
+            records: self.many.n_records,
+            record_bytes: self.record_bytes(),
+            clients: self.bench.n_clients,
+            one_client: Statistics::of(&self.one),
+            many_clients: Statistics::of(&self.many),
+            ratio: self.ratio(),
+            fdatasync: self.fdatasync.as_ref().map(Statistics::of),
+            dir: self.dir.as_deref(),
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct ServerBenchDocument<'a> {
+    bench: &'a str,
+    protocol: &'a str,
+    server: &'a str,
+    records: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    record_bytes: Option<u64>,
+    clients: u64,
+    one_client: Statistics,
+    many_clients: Statistics,
+    ratio: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fdatasync: Option<Statistics>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dir: Option<&'a str>,
 }

@@ -3,8 +3,10 @@
 //! One thread handles all events in turn. Only that thread waits for the command, so it never signals a process id that
 //! was given to another process.
 
+use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
+use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{self, JoinHandle};
@@ -14,10 +16,10 @@ use signal_hook::consts::{SIGCHLD, SIGINT, SIGQUIT};
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
-use super::wrapped_command::WrappedCommand;
 use crate::cli::commands::serve::{Embedding, ReadyAddresses};
 use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::system::signals;
+use crate::platform::file_limit::unraised_command;
 use crate::server::{self, Shutdown, ShutdownTrigger};
 
 /// Linux's `si_code` for a signal that no process has sent.
@@ -135,5 +137,47 @@ fn wait_for(mut child: Child, inbox: &Receiver<Event>) -> Result<i32, Failure> {
             // A command that runs as another user can't be signaled, and is just waited for.
             let _ = kill_process(Pid::from_child(&child), signal);
         }
+    }
+}
+
+/// The variables that could lead a `proglog` in the command to a real directory, server, bucket or cluster, or to a
+/// real server's users or certificates.
+const REMOVED_VARIABLES: [&str; 9] = [
+    "PROGLOG_CONFIG",
+    "PROGLOG_HTTP",
+    "PROGLOG_BUCKET",
+    "PROGLOG_JOIN",
+    "PROGLOG_INITIAL_NODES",
+    "PROGLOG_KAFKA_CONFIG",
+    "PROGLOG_KAFKA_TOKEN_COMMAND",
+    "PROGLOG_USERS_FILE",
+    "PROGLOG_OUT",
+];
+
+/// The command that `dev` runs, with an environment that leads it to the test server and never to real data.
+pub(super) struct WrappedCommand {
+    pub(super) program: OsString,
+    pub(super) arguments: Vec<OsString>,
+    /// An empty directory for `PROGLOG_DIR`. Without that variable, the command would find `./proglog-data`.
+    pub(super) dir: PathBuf,
+}
+
+impl WrappedCommand {
+    pub(super) fn start(&self, addresses: &ReadyAddresses) -> Result<Child, Failure> {
+        let mut command = unraised_command(&self.program);
+        for name in REMOVED_VARIABLES {
+            command.env_remove(name);
+        }
+        command
+            .args(&self.arguments)
+            .env("KAFKA_BOOTSTRAP_SERVERS", &addresses.kafka)
+            .env("PROGLOG_SERVER", &addresses.grpc)
+            .envs(addresses.registry.iter().map(|url| ("SCHEMA_REGISTRY_URL", url)))
+            .env("PROGLOG_DIR", &self.dir);
+        command.spawn().map_err(|error| {
+            Failure::io("run", Path::new(&self.program), &error).hint(
+                "name a program and its arguments; for a line of the shell, use -- sh -c 'LINE'",
+            )
+        })
     }
 }

@@ -1,28 +1,31 @@
 //! The flags of `serve` with their help, and the defaults for topics that follow from them.
 
+use std::ffi::OsStr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use clap::Args;
-use clap::builder::BoolishValueParser;
+use clap::builder::{BoolishValueParser, PossibleValue, TypedValueParser};
+use clap::{Arg, Args, Command};
 
-use super::bucket_args::BucketArgs;
 use super::cluster_args::ClusterArgs;
-use super::disk_args::DiskArgs;
 use super::embedding::DevMode;
 use super::kafka_args::KafkaArgs;
 use super::limit_args::LimitArgs;
 use super::listen_args::ListenArgs;
-use super::logs_args::LogSetArgs;
-use super::packer_args::PackerArgs;
-use super::retention_args::RetentionArgs;
-use super::scrub_args::ScrubArgs;
 use super::security_args::SecurityArgs;
-use crate::cli::parsing::log_args::LogArgs;
+use crate::cli::parsing::bucket_args::CredentialArgs;
+use crate::cli::parsing::log_args::{LogArgs, PackingArgs};
 use crate::cli::parsing::settings::Settings;
 use crate::cli::parsing::typed_flags::TypedFlags;
-use crate::log::{LogSettings, SyncPolicy};
+use crate::cli::reporting::failure::Failure;
+use crate::log::{LogSettings, Release, SyncPolicy};
 use crate::service::kafka_settings::topic_settings::{TopicDefaults, TopicSettings};
+use crate::service::{
+    BucketSettings, LocalLogSetConfig, Packing, Retention, ServedBucket, Watermarks,
+};
+use crate::text::settings::{parse_retain_age, parse_retain_bytes_flag};
 use crate::text::time::parse_duration;
+use crate::text::values::{parse_bytes, parse_positive};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -164,5 +167,413 @@ fn default_settings(args: &ServeArgs) -> LogSettings {
         compress: Some(packing.compress),
         retain_deletes: packing.retain_deletes,
         ..LogSettings::default()
+    }
+}
+
+// The bucket in which a server keeps its backup, and whether it evicts the records that the backup has.
+
+/// Records are evicted whatever their age from this many points below `--disk-low` on.
+const PRESSURE_POINTS: u8 = 10;
+
+const MIN_CACHE_BYTES: u64 = 1 << 20;
+const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct BucketArgs {
+    /// Keep a backup in this S3 bucket: s3://NAME/PREFIX, the same on all nodes
+    ///
+    /// Endpoint, region and keys come from AWS_ENDPOINT_URL, AWS_REGION, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
+    /// the other usual variables.
+    // Appends never wait for the bucket.
+    #[arg(long, env = "PROGLOG_BUCKET", value_name = "URL")]
+    bucket: Option<String>,
+
+    /// Upload what has changed this often; a loss of all machines costs the newer records
+    #[arg(long, env = "PROGLOG_BUCKET_INTERVAL", value_name = "DURATION", default_value = "1m")]
+    #[arg(value_parser = parse_duration)]
+    bucket_interval: Duration,
+
+    /// Keep older states of the backup for this time, for `restore --at`
+    #[arg(long, env = "PROGLOG_BUCKET_KEEP", value_name = "DURATION", default_value = "3d")]
+    #[arg(value_parser = parse_duration)]
+    bucket_keep: Duration,
+
+    /// The memory for records that are read from the bucket
+    #[arg(long, env = "PROGLOG_BUCKET_CACHE", value_name = "SIZE", default_value = "128MiB")]
+    #[arg(value_parser = parse_bytes)]
+    bucket_cache: u64,
+
+    /// Remove records from the disk once they are this old and in the bucket
+    ///
+    /// Clients can still read them, but the bucket has their only copy. Within 10 points of --disk-low, the oldest
+    /// records go whatever their age. Compacted logs stay on the disk.
+    #[arg(long, env = "PROGLOG_LOCAL_AGE", value_name = "DURATION", value_parser = parse_duration)]
+    local_age: Option<Duration>,
+
+    #[command(flatten)]
+    credentials: CredentialArgs,
+}
+
+impl BucketArgs {
+    /// The server's bucket, if it has one. No request is sent yet.
+    pub(super) fn open(&self, disk_low: u8) -> Result<Option<Arc<ServedBucket>>, Failure> {
+        let Some(url) = &self.bucket else {
+            let failure = Failure::usage("--local-age needs a bucket that keeps the records");
+            return self.local_age.map_or(Ok(None), |_| {
+                Err(failure.hint("add --bucket, or use --retain-age to remove them"))
+            });
+        };
+        if self.bucket_interval.is_zero() || self.bucket_interval > MAX_INTERVAL {
+            return Err(Failure::usage("--bucket-interval has to be above 0, and at most 1d"));
+        }
+        if self.bucket_cache < MIN_CACHE_BYTES {
+            return Err(Failure::usage("--bucket-cache has to be at least 1MiB"));
+        }
+        let settings = BucketSettings {
+            interval: self.bucket_interval,
+            keep: self.bucket_keep,
+            cache_bytes: self.bucket_cache,
+            local_age: self.local_age,
+            pressure_percent: disk_low.saturating_sub(PRESSURE_POINTS),
+            ..BucketSettings::default()
+        };
+        Ok(Some(ServedBucket::new(self.credentials.open(url)?, settings)))
+    }
+}
+
+// How full the disk may get before a server rejects appends.
+
+/// The value of `--disk-high` that turns the limits off.
+const OFF: u8 = 100;
+
+/// The disk watermarks at which appends stop and resume.
+#[derive(Args, Clone, Debug)]
+pub(super) struct DiskArgs {
+    /// Reject appends once the disk or its inodes are this full, as df shows it; 100 is off
+    // Reads, truncation and retention continue.
+    #[arg(long, env = "PROGLOG_DISK_HIGH", value_name = "PERCENT", default_value = "95")]
+    #[arg(value_parser = parse_percent)]
+    disk_high: u8,
+
+    /// Accept appends again once the disk is less full than this
+    #[arg(long, env = "PROGLOG_DISK_LOW", value_name = "PERCENT", default_value = "90")]
+    #[arg(value_parser = parse_percent)]
+    pub(super) disk_low: u8,
+}
+
+impl DiskArgs {
+    pub(super) fn to_watermarks(&self) -> Result<Option<Watermarks>, Failure> {
+        if self.disk_high == OFF {
+            return Ok(None);
+        }
+        Watermarks::new(self.disk_high, self.disk_low).map(Some).map_err(|_| {
+            let high = self.disk_high;
+            let low = self.disk_low;
+            Failure::usage(format!("--disk-low {low} is not below --disk-high {high}"))
+                .hint("appends stop at --disk-high and resume below --disk-low; --disk-high 100 turns both off")
+        })
+    }
+}
+
+/// Parses `95` or `95%`.
+fn parse_percent(text: &str) -> Result<u8, String> {
+    let digits = text.strip_suffix('%').unwrap_or(text);
+    match digits.parse() {
+        Ok(percent @ 1..=100) if !digits.starts_with('+') => Ok(percent),
+        _ => Err(format!("`{text}` is not a percentage: use 1 to 100")),
+    }
+}
+
+// How a server compresses and compacts its logs.
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct PackerArgs {
+    #[command(flatten)]
+    packing: PackingArgs,
+
+    /// Compact a sealed segment only after this long, so that consumers and retries see its records; a full disk, or
+    /// a log above its size limit, is compacted at once
+    #[arg(long, env = "PROGLOG_COMPACT_DELAY", value_name = "DURATION", default_value = "10m")]
+    #[arg(value_parser = parse_duration)]
+    compact_delay: Duration,
+}
+
+impl PackerArgs {
+    pub(super) const fn to_packing(&self) -> Packing {
+        let PackingArgs { compress, retain_deletes, compact_memory } = self.packing;
+        Packing {
+            compress,
+            retain_deletes,
+            delay: self.compact_delay,
+            memory_bytes: compact_memory,
+            is_eager: false,
+        }
+    }
+}
+
+// How much of the log a server keeps.
+
+/// The limits of what is kept. Without any, everything is kept.
+#[derive(Args, Clone, Debug)]
+pub(super) struct RetentionArgs {
+    /// Remove segments whose newest record is older than this; `unlimited` or -1 keeps all
+    ///
+    /// The age counts from the append, or from the time that the producer gave the record.
+    // A standalone server starts a new segment at a quarter of this age, so that quiet logs expire, too.
+    #[arg(long, env = "PROGLOG_RETAIN_AGE", value_name = "DURATION")]
+    #[arg(allow_negative_numbers = true, value_parser = parse_retain_age)]
+    retain_age: Option<Duration>,
+
+    /// Remove a log's oldest segments once it is larger than this; `unlimited` or -1 keeps all
+    ///
+    /// At least seven eighths of this size stay.
+    // Only whole segments are removed, so a log with a limit gets smaller segments.
+    #[arg(long, env = "PROGLOG_RETAIN_BYTES", value_name = "SIZE")]
+    #[arg(allow_negative_numbers = true, value_parser = parse_retain_bytes_flag)]
+    retain_bytes: Option<u64>,
+}
+
+impl RetentionArgs {
+    pub(super) const fn to_retention(&self) -> Retention {
+        Retention {
+            max_age: limited_age(self.retain_age),
+            max_bytes: limited_bytes(self.retain_bytes),
+        }
+    }
+}
+
+const fn limited_age(age: Option<Duration>) -> Option<Duration> {
+    match age {
+        Some(Duration::MAX) => None,
+        age => age,
+    }
+}
+
+const fn limited_bytes(bytes: Option<u64>) -> Option<u64> {
+    match bytes {
+        Some(u64::MAX) => None,
+        bytes => bytes,
+    }
+}
+
+// How often a server verifies its records, and whether a node repairs them.
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct ScrubArgs {
+    /// Verify all records this often in the background, at up to 16 MiB a second; or `off`
+    #[arg(long, env = "PROGLOG_SCRUB_INTERVAL", value_name = "DURATION", default_value = "7d")]
+    #[arg(value_parser = parse_interval)]
+    scrub_interval: Interval,
+
+    /// In a cluster, only report damaged segments, instead of repairing them from the peers
+    #[arg(long, env = "PROGLOG_NO_REPAIR", value_parser = BoolishValueParser::new())]
+    pub(super) no_repair: bool,
+}
+
+/// `None` stands for `off`. The alias keeps clap from taking the flag for one without a default.
+type Interval = Option<Duration>;
+
+impl ScrubArgs {
+    pub(super) const fn interval(&self) -> Interval {
+        self.scrub_interval
+    }
+}
+
+fn parse_interval(text: &str) -> Result<Interval, String> {
+    if text == "off" {
+        return Ok(None);
+    }
+    match parse_duration(text) {
+        Ok(interval) if interval >= Duration::from_secs(1) => Ok(Some(interval)),
+        _ => Err("use a duration of at least 1s, such as 12h or 7d, or `off`".to_owned()),
+    }
+}
+
+// The limits of named logs, cursors, producers and transactions, and the formats that they may use.
+
+/// The limits of a server's logs.
+#[derive(Args, Clone, Debug)]
+pub(super) struct LogSetArgs {
+    /// Create no more named logs than this
+    #[arg(long, env = "PROGLOG_MAX_LOGS", value_name = "N", default_value = "10000")]
+    pub(super) max_logs: u64,
+
+    /// Keep at most this many named logs open; capped at a 16th of `ulimit -Hn` [default: that cap]
+    // Each takes three file descriptors. The least recently used log is closed.
+    #[arg(long, env = "PROGLOG_MAX_OPEN_LOGS", value_name = "N", value_parser = parse_positive)]
+    max_open_logs: Option<u64>,
+
+    /// Let cursors with a hold keep at most this much of a log beyond its retention
+    #[arg(long, env = "PROGLOG_HOLD_BYTES", value_name = "SIZE", default_value = "10GiB")]
+    #[arg(value_parser = parse_bytes)]
+    #[arg(help_heading = "Retention and disk space")]
+    hold_bytes: u64,
+
+    /// Read this much of a log's end to recognize retries, if its table of producers isn't saved
+    // A standalone server also syncs a log that has producers, and saves its table, each time it has grown this much.
+    #[arg(long, env = "PROGLOG_DEDUP_BYTES", value_name = "SIZE", default_value = "64MiB")]
+    #[arg(value_parser = parse_bytes)]
+    dedup_bytes: u64,
+
+    /// Reject producers with a longer `transaction.timeout.ms`; an open transaction holds up the readers and the
+    /// retention of its logs
+    #[arg(long, env = "PROGLOG_TRANSACTION_MAX_TIMEOUT", value_name = "DURATION")]
+    #[arg(default_value = "1h", allow_negative_numbers = true, value_parser = parse_max_timeout)]
+    #[arg(help_heading = "Kafka")]
+    pub(super) transaction_max_timeout: Duration,
+
+    /// In a cluster: keep this much of the WAL for nodes that lag; one that lags further copies a snapshot [default:
+    /// 1GiB, at most 5 % of the disk]
+    // The size counts compressed entries. A node that lags by more than about an hour gets a snapshot, too.
+    #[arg(long, env = "PROGLOG_WAL_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
+    #[arg(help_heading = "Retention and disk space")]
+    pub(super) wal_bytes: Option<u64>,
+
+    /// Turn off the features that would prevent a rollback to this release; one node with this flag does so for its
+    /// whole cluster
+    #[arg(long, env = "PROGLOG_COMPATIBLE_WITH", value_name = "VERSION")]
+    #[arg(value_parser = OlderRelease)]
+    #[arg(help_heading = "Upgrades")]
+    compatible_with: Option<Release>,
+}
+
+/// Parses `--compatible-with`. For an older release, clap's own error would suggest a newer one, without saying that
+/// this gives up the rollback.
+#[derive(Clone)]
+struct OlderRelease;
+
+impl TypedValueParser for OlderRelease {
+    type Value = Release;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<Release, clap::Error> {
+        let parse = |text: &str| {
+            Release::OLDER.into_iter().find(|release| release.name() == text).ok_or_else(|| {
+                format!(
+                    "it has to be {}; after an upgrade from an older release, leave it out, and keep a backup as \
+                     the way back",
+                    Release::OLDER.map(Release::name).join(" or ")
+                )
+            })
+        };
+        parse.parse_ref(command, arg, value)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(Release::OLDER.into_iter().map(|release| PossibleValue::new(release.name()))))
+    }
+}
+
+/// Parses a timeout that Kafka's protocol can express: a positive number of milliseconds that fits into 31 bits.
+fn parse_max_timeout(text: &str) -> Result<Duration, String> {
+    let timeout = parse_duration(text)?;
+    if i32::try_from(timeout.as_millis()).is_ok_and(|timeout_ms| timeout_ms > 0) {
+        return Ok(timeout);
+    }
+    Err("it has to be between 1ms and 24d".to_owned())
+}
+
+impl LogSetArgs {
+    /// `file_limit` is the limit of open files. Connections may take half of them, and sealed segments a quarter.
+    pub(super) fn to_config(
+        &self,
+        retention: Retention,
+        file_limit: Option<u64>,
+    ) -> LocalLogSetConfig {
+        let cap = file_limit.map_or(u64::MAX, |limit| limit / 16);
+        let max_open_logs = self.max_open_logs.unwrap_or(cap).min(cap);
+        LocalLogSetConfig {
+            retention,
+            max_logs: self.max_logs,
+            max_open_logs: usize::try_from(max_open_logs).unwrap_or(usize::MAX),
+            hold_bytes: self.hold_bytes,
+            dedup_bytes: self.dedup_bytes,
+            compatible_with: self.compatible_with,
+            ..LocalLogSetConfig::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[test]
+    fn a_percent_is_a_number_up_to_100() {
+        for (text, percent) in [("1", 1), ("95", 95), ("95%", 95), ("100", 100)] {
+            assert_eq!(parse_percent(text), Ok(percent), "{text}");
+        }
+        for bad in ["", "%", "0", "101", "256", "-1", "+5", "9.5", "95%%", "high"] {
+            assert!(parse_percent(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn the_low_mark_is_below_the_high_one() {
+        let marks = |disk_high, disk_low| DiskArgs { disk_high, disk_low }.to_watermarks();
+        assert_eq!(marks(95, 90).expect("good"), Watermarks::new(95, 90).ok());
+        assert_eq!(marks(100, 100).expect("turned off"), None);
+        let failure = marks(80, 90).expect_err("the wrong way round");
+        assert_eq!(failure.message, "--disk-low 90 is not below --disk-high 80");
+    }
+
+    #[test]
+    fn nothing_is_no_limit() {
+        for text in ["0", "0B", "0 GiB", "0kB"] {
+            assert!(
+                parse_retain_bytes_flag(text).expect_err(text).contains("`unlimited`"),
+                "{text}"
+            );
+        }
+        for text in ["0", "0s", "0d", "0ms"] {
+            assert!(parse_retain_age(text).expect_err(text).contains("`unlimited`"), "{text}");
+        }
+    }
+
+    #[test]
+    fn everything_is_kept_in_many_words() {
+        for text in ["unlimited", "none", "off", "-1"] {
+            let args = RetentionArgs {
+                retain_age: Some(parse_retain_age(text).expect(text)),
+                retain_bytes: Some(parse_retain_bytes_flag(text).expect(text)),
+            };
+            assert!(args.to_retention().keeps_all(), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_a_large_size_may_do_without_a_unit() {
+        assert!(parse_retain_age("30").expect_err("a number").contains("a unit"));
+        for text in ["100", "1048575"] {
+            assert!(parse_retain_bytes_flag(text).expect_err(text).contains("no unit"), "{text}");
+        }
+        for (text, bytes) in [("100B", 100), ("1048576", 1 << 20), ("100GiB", 100 << 30)] {
+            assert_eq!(parse_retain_bytes_flag(text), Ok(bytes), "{text}");
+        }
+        assert_eq!(parse_retain_age("30d"), Ok(Duration::from_secs(30 * 86_400)));
+    }
+
+    #[derive(Parser)]
+    struct Serve {
+        #[command(flatten)]
+        logs: LogSetArgs,
+    }
+
+    #[test]
+    fn the_file_limit_decides_how_many_logs_stay_open_unless_the_flag_is_lower() {
+        let max_open = |line: &str, file_limit| {
+            let logs = Serve::parse_from(line.split(' ')).logs;
+            logs.to_config(Retention::default(), Some(file_limit)).max_open_logs
+        };
+        assert_eq!(max_open("serve", 65_536), 4096);
+        assert_eq!(max_open("serve", 1024), 64);
+        assert_eq!(max_open("serve --max-open-logs 100", 65_536), 100);
+        assert_eq!(max_open("serve --max-open-logs 100", 1024), 64);
     }
 }

@@ -5,13 +5,11 @@ use std::time::Duration;
 use clap::{Args, value_parser};
 use tokio::net::TcpListener;
 
-use super::address::ListenAddress;
-use super::advertised_address::parse_advertised;
+use super::address::{ListenAddress, parse_advertised};
 use super::binder::Binder;
 use super::interface::Interface;
-use super::kafka_security::ListenerSecurity;
 use super::security_args::SecurityArgs;
-use crate::cli::parsing::flag_requirements;
+use crate::cli::parsing::typed_flags;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{LogSettings, MAX_PARTITIONS};
 use crate::server::kafka::{Endpoint, GroupSettings, KafkaConfig, SecurityProtocol, TopicDefaults};
@@ -173,7 +171,7 @@ impl KafkaArgs {
     ) -> Result<KafkaInterfaces<'_>, Failure> {
         let mut interfaces = Vec::new();
         for args in self.listeners() {
-            flag_requirements::check(&[(
+            typed_flags::check(&[(
                 args.security_flag,
                 args.security.is_some(),
                 args.address_flag,
@@ -252,4 +250,57 @@ impl KafkaInterfaces<'_> {
 pub(super) fn addresses(listeners: &[(TcpListener, Endpoint)]) -> KafkaAddresses {
     let address = |number: usize| Some(listeners.get(number)?.1.address.to_string());
     KafkaAddresses { internal: address(0), external: address(1) }
+}
+
+// Checks the security of one Kafka listener against the server's other flags.
+
+/// The value of `--kafka-security` or `--external-kafka-security`, with the server's settings that it relies on.
+pub(super) struct ListenerSecurity<'a> {
+    pub(super) flag: &'static str,
+    pub(super) protocol: SecurityProtocol,
+    pub(super) server: &'a SecurityArgs,
+}
+
+impl ListenerSecurity<'_> {
+    /// Rejects a protocol that the server can't offer. The listener would be less protected than its flag says.
+    fn check_offered(&self) -> Result<(), Failure> {
+        let needed = if self.protocol.has_tls() && !self.server.has_tls() {
+            "--tls-cert and --tls-key"
+        } else if self.protocol.has_sasl()
+            && !self.server.has_logins()
+            && !self.server.stored_access
+        {
+            "--users-file or --token-key"
+        } else {
+            return Ok(());
+        };
+        Err(Failure::usage(format!("{} {} needs {needed}", self.flag, self.protocol.name())))
+    }
+
+    /// Rejects a listener for other machines that lacks TLS or authentication. With `--insecure`, it warns instead.
+    pub(super) fn allow_public(
+        &self,
+        address_flag: &str,
+        address: &ListenAddress,
+        is_insecure: bool,
+    ) -> Result<(), Failure> {
+        let weakness = match self.protocol {
+            SecurityProtocol::SaslSsl => return Ok(()),
+            SecurityProtocol::Ssl if self.server.has_client_ca() => return Ok(()),
+            SecurityProtocol::Ssl => "no authentication without --tls-client-ca",
+            SecurityProtocol::SaslPlaintext => "no encryption",
+            SecurityProtocol::Plaintext => "neither encryption nor authentication",
+        };
+        let flag = self.flag;
+        let protocol = self.protocol.name();
+        let message = format!(
+            "{address_flag} {address} can be reached from other machines, and {flag} {protocol} has {weakness}"
+        );
+        if !is_insecure {
+            let hint = "use sasl_ssl, or ssl with --tls-client-ca; or use --insecure if the network is trusted";
+            return Err(Failure::usage(message).hint(hint));
+        }
+        tracing::warn!("INSECURE: {message}");
+        Ok(())
+    }
 }

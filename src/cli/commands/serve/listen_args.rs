@@ -3,8 +3,7 @@
 use clap::Args;
 use tokio::net::TcpListener;
 
-use super::address::ListenAddress;
-use super::advertised_address::parse_advertised;
+use super::address::{ListenAddress, parse_advertised};
 use super::binder::Binder;
 use super::interface::{Exposure, Interface};
 use crate::cli::reporting::failure::Failure;

@@ -8,7 +8,7 @@ use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
 
 use super::http_origin::parse_origin;
 use super::interface::Exposure;
-use crate::cli::parsing::flag_requirements;
+use crate::cli::parsing::typed_flags;
 use crate::cli::reporting::failure::Failure;
 use crate::client::identity_provider::{as_url, keys_at};
 use crate::error::StableCode;
@@ -170,7 +170,7 @@ impl SecurityArgs {
         let model = self.acl_model_file.is_some();
         let takes_tokens = !self.token_key.is_empty();
         let has_url = self.has_key_url();
-        flag_requirements::check(&[
+        typed_flags::check(&[
             ("--tls-cert", cert, "--tls-key", key),
             ("--tls-key", key, "--tls-cert", cert),
             ("--tls-client-ca", self.tls_client_ca.is_some(), "--tls-cert", cert),

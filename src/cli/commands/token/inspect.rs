@@ -9,7 +9,7 @@ use clap::Args;
 use serde_json::{Map, Value, json};
 
 use super::key_error::bad_key;
-use crate::cli::parsing::flag_requirements;
+use crate::cli::parsing::typed_flags;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -91,7 +91,7 @@ impl InspectArgs {
     fn verifier(&self) -> Result<Option<Verifier>, Failure> {
         let has_key = self.key.is_some();
         let has_url = self.key.as_deref().and_then(as_url).is_some();
-        flag_requirements::check(&[
+        typed_flags::check(&[
             ("--aud", self.aud.is_some(), "--key", has_key),
             ("--iss", self.iss.is_some(), "--key", has_key),
             ("--subject-claim", self.subject_claim.is_some(), "a URL in --key", has_url),

@@ -4,42 +4,54 @@
 mod args;
 mod bucket;
 mod directory;
-mod engine;
-mod groups;
 mod hints;
-mod newer;
 mod replacement_report;
 mod report;
 mod schema_imports;
-mod uncopied;
 
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::io::Write;
+use std::ops::Range;
 use std::path::Path;
 
+use futures_util::future::join;
+use indicatif::ProgressBar;
 use serde_json::json;
 
-pub(super) use self::args::RestoreArgs;
 use self::bucket::State;
 use self::directory::LockedDir;
-use self::engine::Progress;
 use self::hints::explain;
 use self::report::Report;
+use crate::backup::Observer;
 use crate::backup::restore::{
-    Newer, Options, Plan, Replacement, Restore, RestoreError, SourceDir, restored,
+    Newer, NewerTopic, Options, Placement, Plan, Replacement, Restore, RestoreError, Server,
+    SourceDir, Uncopied, is_of, restored,
 };
 use crate::cli::commands::restore::removed::{self, Removed};
 use crate::cli::commands::restore::source::Choice;
 use crate::cli::parsing::gap_args::{advise_on_gaps, advise_on_streams};
+use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
+use crate::cli::reporting::progress;
 use crate::cli::system::blocking_client::BlockingClient;
-use crate::log::copies::restore::RestoredLog;
+use crate::client::{CatalogVersion, ClientError};
+use crate::error::StableCode;
+use crate::locks::Mutex;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
-use crate::log::{LogEntry, LogError, LogId, LogName, LogSettings};
+use crate::log::copies::restore::{RestoredLog, Swap};
+use crate::log::{
+    CatalogReader, FrameForm, Frames, GroupSummary, LogEntry, LogError, LogId, LogName,
+    LogSettings, LogSummary, Offset, TopicSummary,
+};
 use crate::text::words::{counted, named};
+use crate::wire::v1::{CheckRestoreResponse, RestoreChunk};
+use hints::explain_source;
+
+pub(super) use self::args::RestoreArgs;
 
 pub(super) fn run(
     args: &RestoreArgs,
@@ -116,7 +128,7 @@ impl Command<'_> {
         let gaps = args.gaps.to_gaps(&self.topics_without_loss(backup)?);
         let alterations = Alterations { gaps, ..options.alterations.clone() };
         let sources = dir.examine(&args.topics, &alterations)?;
-        let newer = newer::open(args, backup, &sources, context)?;
+        let newer = open(args, backup, &sources, context)?;
         let newer = match &newer {
             Some((dir, topics)) => Some(Newer { dir: dir.source()?, topics }),
             None => None,
@@ -191,9 +203,11 @@ impl Command<'_> {
         let logs =
             run.run(&Progress::new(context, args.dry_run)).map_err(|it| explain(it, args))?;
 
-        uncopied::check(&run.uncopied().map_err(Failure::from)?, args)?;
+        check_uncopied(&run.uncopied().map_err(Failure::from)?, args)?;
         if run.plan.loses_records() {
-            groups::warn_of_retention(run.sources.iter().map(|log| (&log.restored.entry, log.end)));
+            replacement_report::warn_of_retention(
+                run.sources.iter().map(|log| (&log.restored.entry, log.end)),
+            );
         }
         let report = Report {
             logs: &logs,
@@ -347,4 +361,169 @@ fn check(args: &RestoreArgs) -> Result<&str, Failure> {
         Failure::usage("`topics restore` needs a running server")
             .hint("add --server HOST:PORT; `proglog restore` copies a backup into a new directory")
     })
+}
+
+/// What the command supplies to the engine: its server, and a progress bar.
+struct Progress<'a> {
+    context: &'a Context,
+    verb: &'static str,
+    bar: Mutex<ProgressBar>,
+}
+
+impl Progress<'_> {
+    fn new(context: &Context, is_dry_run: bool) -> Progress<'_> {
+        let verb = if is_dry_run { "checking" } else { "restoring" };
+        Progress { context, verb, bar: Mutex::new(ProgressBar::hidden()) }
+    }
+}
+
+impl Observer for Progress<'_> {
+    fn note(&self, text: &str) {
+        self.context.note(text);
+    }
+
+    fn note_topics(&self, _: &[LogEntry]) {}
+
+    fn begin_progress(&self, n_offsets: u64) {
+        *self.bar.lock() = progress::of_records(self.context, self.verb, n_offsets);
+    }
+
+    fn add_progress(&self, n_offsets: u64) {
+        self.bar.lock().inc(n_offsets);
+    }
+
+    fn end_progress(&self) {
+        self.bar.lock().finish_and_clear();
+    }
+}
+
+impl Server for BlockingClient {
+    fn check_restore(
+        &self,
+        logs: &[RestoredLog],
+        accepts_loss: bool,
+    ) -> Result<CheckRestoreResponse, ClientError> {
+        self.block_on(self.client.check_restore(logs, accepts_loss))
+    }
+
+    fn begin_restore(
+        &self,
+        logs: &mut [RestoredLog],
+        accepts_loss: bool,
+    ) -> Result<Option<u64>, ClientError> {
+        self.block_on(self.client.begin_restore(logs, accepts_loss))
+    }
+
+    fn append_to_restore(
+        &self,
+        chunk: &RestoreChunk,
+        meanwhile: &mut dyn FnMut(),
+    ) -> Result<Offset, ClientError> {
+        self.block_on(join(self.client.append_to_restore(chunk), async { meanwhile() })).0
+    }
+
+    fn publish_restore(&self, logs: &[RestoredLog]) -> Result<(), ClientError> {
+        self.block_on(self.client.publish_restore(logs))
+    }
+
+    fn replace_topics(&self, swap: &Swap) -> Result<(), ClientError> {
+        self.block_on(self.client.replace_topics(swap))
+    }
+
+    fn cancel_restore(&self, topics: &[(LogName, Option<LogId>)]) -> Result<(), ClientError> {
+        self.block_on(self.client.cancel_restore(topics))
+    }
+
+    fn node_names(&self) -> Result<Vec<String>, ClientError> {
+        self.block_on(self.client.node_names())
+    }
+
+    fn list_groups(&self) -> Result<Vec<GroupSummary>, ClientError> {
+        self.block_on(self.client.list_groups())
+    }
+
+    fn describe_topic(&self, topic: &LogName) -> Result<TopicSummary, ClientError> {
+        self.block_on(self.client.describe_topic(topic))
+    }
+
+    fn describe_log(&self, log: &LogName) -> Result<LogSummary, ClientError> {
+        self.block_on(self.client.describe_log(log))
+    }
+
+    fn catalog(&self, topic: &LogName) -> Result<CatalogVersion, ClientError> {
+        self.block_on(self.client.catalog(Some(topic)))
+    }
+
+    fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, ClientError> {
+        self.block_on(self.of(log).outcomes(log, end))
+    }
+
+    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, ClientError> {
+        self.block_on(self.of(log).frames(range, FrameForm::Expanded))
+    }
+
+    fn start_of(&self, log: &LogEntry) -> Result<Offset, ClientError> {
+        Ok(self.block_on(self.of(log).info(&[]))?.lowest)
+    }
+
+    fn first_lost(&self, log: &LogEntry) -> Result<Option<Offset>, ClientError> {
+        Ok(self.block_on(self.of(log).info(&[]))?.first_lost)
+    }
+}
+
+// `topics restore --append-from`: opens the directory with the topics that producers have created again.
+
+/// Finds those of the restored topics that the directory has. `None` without `--append-from`.
+fn open(
+    args: &RestoreArgs,
+    backup: SourceDir<'_>,
+    restored: &[SourceLog],
+    context: &Context,
+) -> Result<Option<(LockedDir, Vec<NewerTopic>)>, Failure> {
+    let Some(path) = &args.append_from else { return Ok(None) };
+    let root = home::directory(path);
+    let catalog = CatalogReader::open(&root).and_then(|reader| reader.load());
+    let catalog = catalog.map_err(|error| explain_source(error.into(), &root))?;
+
+    let mut names = args.topics.clone();
+    names.retain(|name| catalog.topic(name).is_ok());
+    if names.is_empty() {
+        // Examining the topics then reports that they are missing.
+        names.clone_from(&args.topics);
+    }
+    let choice = Choice { topics: &names, ids: &[], includes_deleted: false, accepts_loss: false };
+    let dir = LockedDir::open(path, &choice, context)?;
+
+    let mut topics = Vec::new();
+    for name in &names {
+        let old = Vec::from_iter(restored.iter().filter(|log| is_of(name, log)));
+        let logs = dir.examine(std::slice::from_ref(name), &Alterations::default())?;
+        if logs[0].entry.id == old[0].entry.id {
+            let message = format!("--append-from and --from have the same copy of {name}");
+            let hint = "choose the older copy with --id, or leave out --append-from";
+            return Err(Failure::usage(message).hint(hint));
+        }
+        let placement = Placement::choose(&args.options(), backup, &old, logs.len())?;
+        topics.push(NewerTopic { logs, placement });
+    }
+    Ok(Some((dir, topics)))
+}
+
+// A dry run's check that deleting a live topic would lose none of its records.
+
+/// Warns if a live topic has records that none of the named directories has. With the flags of the last dry run before
+/// a deletion, it fails instead.
+fn check_uncopied(uncopied: &Uncopied, args: &RestoreArgs) -> Result<(), Failure> {
+    let Some(logs) = named("log", &uncopied.logs) else { return Ok(()) };
+    let message = format!(
+        "{logs}: the live topic has up to {} that no named copy has, so deleting it would lose them",
+        counted(uncopied.n_offsets, "record")
+    );
+    if args.append_from.is_none() && !args.include_deleted {
+        tracing::warn!("{message}; --replace keeps them");
+        return Ok(());
+    }
+    Err(Failure::new(StableCode::UncopiedRecords, message).hint(
+        "restore with --replace, which keeps them and needs no deletion; or stop all producers, and back the topic up again",
+    ))
 }

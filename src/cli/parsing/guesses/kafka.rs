@@ -1,22 +1,18 @@
 //! Translates the command lines of rpk, kcat, kaf, kafkactl and Kafka's own scripts.
 //!
-//! `action` finds the subcommand that a line stands for, and `table` has the flags. A flag without a counterpart is
-//! left out, and the hint names it.
-
-mod action;
-mod table;
+//! A flag without a counterpart is left out, and the hint names it.
 
 use std::ffi::OsString;
 use std::path::Path;
 
 use clap::Command;
 
-use self::action::{Action, FIND_HANGING};
-use self::table::{FLAGS, Meaning, grpc_address, setting};
 use super::line::{is_number, next_is_value};
 use super::subject::{IsTopic, as_log_name};
 use super::table::{RECORD_FLAGS, same};
 use crate::log::LogName;
+use crate::text::calendar_time::CalendarTime;
+use crate::text::settings::with_needed_unit;
 
 /// A command of proglog that does what a line for another tool does.
 #[derive(Default)]
@@ -286,7 +282,7 @@ fn meaning(flag: &str, value: Option<&str>, action: &Action) -> Option<Meaning> 
         _ if action.command == "append" && RECORD_FLAGS.contains(&flag) => Some(Meaning::Record),
         // rpk takes a number for a Unix time.
         "--to" if action.verb == "seek" && value.is_some_and(is_number) => {
-            Some(Meaning::Flag("--to", table::time))
+            Some(Meaning::Flag("--to", time))
         }
         _ => {
             let mut rows = FLAGS.iter().filter(|(command, ..)| action.command.starts_with(command));
@@ -302,4 +298,262 @@ fn split_flag(word: &str) -> (&str, Option<&str>) {
         false => word.split_at_checked(2).filter(|(_, value)| !value.is_empty()),
     };
     split.map_or((word, None), |(flag, value)| (flag, Some(value)))
+}
+
+// Finds the subcommand that a line for one of Kafka's tools stands for.
+//
+// rpk and kaf begin with a noun (`topic list`), and kafkactl with a verb (`get topics`). Kafka's scripts have the verb
+// as a flag (`kafka-topics.sh --list`), and kcat has only flags (`-C -t orders`).
+
+const TOPICS: [&str; 2] = ["topic", "topics"];
+const GROUPS: [&str; 5] = ["group", "groups", "consumer-group", "consumer-groups", "cg"];
+const OFFSETS: [&str; 3] = ["offset", "offsets", "consumer-group-offset"];
+const TRANSACTIONS: [&str; 3] = ["transaction", "transactions", "txn"];
+
+const READ: [&str; 3] = ["read", "consume", "console-consumer"];
+const APPEND: [&str; 3] = ["append", "produce", "console-producer"];
+
+const LIST: [&str; 3] = ["list", "ls", "get"];
+const DESCRIBE: [&str; 3] = ["describe", "show", "info"];
+const DELETE: [&str; 3] = ["delete", "rm", "remove"];
+const DELETE_OFFSETS: [&str; 2] = ["offset-delete", "delete-offsets"];
+const FIND_HANGING: &str = "find-hanging";
+
+/// Nouns, verbs, and the subcommand that they stand for together.
+const COMMANDS: [(&[&str], &[&str], &str); 18] = [
+    (&TOPICS, &LIST, "topics list"),
+    (&TOPICS, &DESCRIBE, "topics describe"),
+    (&TOPICS, &["create", "add"], "topics create"),
+    (&TOPICS, &["set", "alter", "alter-config"], "topics set"),
+    (&TOPICS, &DELETE, "topics delete"),
+    (&TOPICS, &READ, "read"),
+    (&TOPICS, &APPEND, "append"),
+    (&GROUPS, &LIST, "groups list"),
+    (&GROUPS, &DESCRIBE, "groups describe"),
+    (&GROUPS, &["reset", "reset-offsets", "seek", "commit"], "groups reset"),
+    (&GROUPS, &DELETE, "groups delete"),
+    (&GROUPS, &DELETE_OFFSETS, "groups delete"),
+    (&OFFSETS, &["reset"], "groups reset"),
+    (&OFFSETS, &DELETE, "groups delete"),
+    (&TRANSACTIONS, &LIST, "transactions list"),
+    (&TRANSACTIONS, &DESCRIBE, "transactions list"),
+    (&TRANSACTIONS, &[FIND_HANGING], "transactions list"),
+    (&TRANSACTIONS, &["abort", "forceTerminateTransaction"], "transactions abort"),
+];
+
+/// kcat's modes, and their subcommands.
+const MODES: [(&str, &str); 3] = [("-C", "read"), ("-P", "append"), ("-L", "topics describe")];
+
+/// What a line asks for.
+struct Action {
+    /// The subcommand of proglog, such as `topics list`.
+    command: &'static str,
+    /// The verb as it was typed, if there is one.
+    verb: String,
+    /// Whether the subcommand was typed as proglog spells it.
+    is_own: bool,
+    /// Whether the line is about some of a group's offsets, and not about the group.
+    is_about_offsets: bool,
+}
+
+impl Action {
+    /// Returns the action, and the words that are left.
+    fn find(root: &Command, words: &[&str]) -> Option<(Action, Vec<String>)> {
+        let mut words = Vec::from_iter(words.iter().flat_map(|word| without_mode(word)));
+        let is_of_kcat =
+            words.iter().any(|word| word == "-G" || MODES.iter().any(|(mode, _)| word == mode));
+        let first = take_bare(root, &mut words, |_| !is_of_kcat);
+        let name = first.as_deref().map(|name| name.strip_prefix("kafka-").unwrap_or(name));
+        let action = match name.map(|name| name.strip_suffix(".sh").unwrap_or(name)) {
+            Some(verb) if READ.contains(&verb) => Action::new("read", "", verb),
+            Some(verb) if APPEND.contains(&verb) => Action::new("append", "", verb),
+            Some(first) => Action::of_pair(root, first, &mut words)?,
+            None => Action::of_flags(&mut words)?,
+        };
+        Some((action, words))
+    }
+
+    fn new(command: &'static str, noun: &str, verb: &str) -> Action {
+        Action {
+            command,
+            verb: verb.to_owned(),
+            is_own: format!("{noun} {verb}").trim() == command,
+            is_about_offsets: OFFSETS.contains(&noun) || DELETE_OFFSETS.contains(&verb),
+        }
+    }
+
+    fn of(noun: &str, verb: &str) -> Option<Action> {
+        let row = COMMANDS
+            .iter()
+            .find(|(nouns, verbs, _)| nouns.contains(&noun) && verbs.contains(&verb));
+        row.map(|(.., command)| Action::new(command, noun, verb))
+    }
+
+    /// The action of a noun and a verb, in either order.
+    fn of_pair(root: &Command, first: &str, words: &mut Vec<String>) -> Option<Action> {
+        let action = |second: &str| Action::of(first, second).or_else(|| Action::of(second, first));
+        match take_bare(root, words, |second| action(second).is_some()) {
+            Some(second) => action(&second),
+            None => Action::of_verb_flag(first, words),
+        }
+    }
+
+    fn of_verb_flag(noun: &str, words: &mut Vec<String>) -> Option<Action> {
+        let action =
+            |(at, word): (usize, &String)| Some((at, Action::of(noun, word.strip_prefix("--")?)?));
+        let (at, action) = words.iter().enumerate().find_map(action)?;
+        words.remove(at);
+        Some(Action { is_own: false, ..action })
+    }
+
+    /// The action of a line without a subcommand.
+    fn of_flags(words: &mut Vec<String>) -> Option<Action> {
+        let has = |flags: &[&str]| {
+            words.iter().any(|word| flags.iter().any(|flag| word.starts_with(flag)))
+        };
+        let mode = MODES.into_iter().find(|(flag, _)| has(&[flag])).map(|(_, command)| command);
+        let implied = match has(&["-t", "--topic", "-G"]) {
+            true => Some("read"),
+            false => has(&["-b", "--broker", "--bootstrap-server"]).then_some("topics list"),
+        };
+        let noun = if has(&["--group"]) { "groups" } else { "topics" };
+        words.retain(|word| MODES.iter().all(|(flag, _)| word != flag));
+        Action::of_verb_flag(noun, words).or_else(|| Some(Action::new(mode.or(implied)?, "", "")))
+    }
+}
+
+/// Removes the first word that can't be the value of a flag, if it `fits`.
+fn take_bare(
+    root: &Command,
+    words: &mut Vec<String>,
+    fits: impl Fn(&str) -> bool,
+) -> Option<String> {
+    let may_have_value = |flag: &str| {
+        flag.starts_with('-') && next_is_value(flag, &[root]).unwrap_or(!flag.contains('='))
+    };
+    let is_bare =
+        |at: &usize| !words[*at].starts_with('-') && (*at == 0 || !may_have_value(&words[at - 1]));
+    let at = (0..words.len()).find(is_bare).filter(|at| fits(&words[*at]))?;
+    Some(words.remove(at))
+}
+
+/// Splits kcat's mode from the flag that follows it: `-Ct` is two flags.
+fn without_mode(word: &str) -> Vec<String> {
+    let split = MODES.into_iter().find_map(|(mode, _)| Some((mode, word.strip_prefix(mode)?)));
+    match split.filter(|(_, rest)| !rest.is_empty()) {
+        Some((mode, rest)) => vec![mode.to_owned(), format!("-{rest}")],
+        None => vec![word.to_owned()],
+    }
+}
+
+// The flags and settings of Kafka's tools, and what they stand for in proglog.
+
+#[derive(Clone, Copy)]
+enum Meaning {
+    /// A flag without a value that stands for these words. There are none if proglog behaves like that anyway.
+    Switch(&'static [&'static str]),
+    /// A flag of proglog, and a function that converts the value.
+    Flag(&'static str, fn(&str) -> String),
+    Topic,
+    Group,
+    TransactionalId,
+    Broker,
+    /// The value to append.
+    Record,
+    /// A setting as `NAME=VALUE`.
+    Property,
+    /// A flag with a value that has no counterpart.
+    LeftOut,
+}
+
+/// The start of the subcommands that a row is for, the flags, and their meaning. The first row that fits is used.
+const FLAGS: &[(&str, &[&str], Meaning)] = &[
+    ("", &["-b", "--broker", "--brokers", "--broker-list", "--bootstrap-server"], Meaning::Broker),
+    (
+        "transactions",
+        &["--topic", "--partition", "--start-offset", "--broker-id"],
+        Meaning::LeftOut,
+    ),
+    ("", &["-t", "--topic", "--topics"], Meaning::Topic),
+    // The console consumer's properties only say how it prints.
+    ("read", &["--property"], Meaning::LeftOut),
+    ("", &["-X", "--property", "--config"], Meaning::Property),
+    ("read", &["--partitions"], Meaning::Flag("--partition", same)),
+    ("read", &["-o", "--offset"], Meaning::Flag("--offset", position)),
+    ("read", &["--tail"], Meaning::Flag("--tail", same)),
+    ("read", &["-c", "--num", "--max-messages"], Meaning::Flag("--count", same)),
+    ("read", &["--from-beginning", "-e", "--exit", "-u"], Meaning::Switch(&[])),
+    ("read", &["-J"], Meaning::Switch(&["--format", "json"])),
+    ("read", &["-g", "-G", "--group"], Meaning::Flag("--group", same)),
+    ("read", &["-f"], Meaning::LeftOut),
+    ("append", &["-K"], Meaning::Flag("-K", same)),
+    ("append", &["-Z"], Meaning::Switch(&["-Z"])),
+    ("append", &["-l"], Meaning::Switch(&[])),
+    ("topics describe", &["-p", "--print-partitions"], Meaning::Switch(&[])),
+    ("topics describe", &["-J"], Meaning::Switch(&["--output", "json"])),
+    ("topics", &["-p", "--partitions"], Meaning::Flag("--partitions", same)),
+    ("topics", &["-r", "--replicas", "--replication-factor"], Meaning::LeftOut),
+    ("topics", &["-c", "--topic-config", "--set"], Meaning::Property),
+    ("groups", &["-g", "--group"], Meaning::Group),
+    ("groups describe", &["--all-groups", "--members", "--offsets"], Meaning::Switch(&[])),
+    ("groups reset", &["--to-earliest", "--oldest"], Meaning::Switch(&["--to", "start"])),
+    ("groups reset", &["--to-latest", "--newest"], Meaning::Switch(&["--to", "end"])),
+    ("groups reset", &["--to-offset", "--offset", "-o"], Meaning::Flag("--to", position)),
+    ("groups reset", &["--to-datetime"], Meaning::Flag("--to", utc_time)),
+    ("groups reset", &["--shift-by"], Meaning::Flag("--to", signed)),
+    ("groups reset", &["--execute"], Meaning::Switch(&["--yes"])),
+    ("groups reset", &["--dry-run", "--all-partitions", "--all-topics"], Meaning::Switch(&[])),
+    ("transactions", &["--transactional-id", "--transactionalId"], Meaning::TransactionalId),
+];
+
+/// The flags of proglog for a setting of a topic or of a producer, if there are any.
+fn setting(name: &str, value: &str) -> Option<Vec<String>> {
+    let flag = |flag: &str, value: &str| Some(vec![flag.to_owned(), value.to_owned()]);
+    match (name, value) {
+        ("retention.ms", "-1") => flag("--retain-age", "unlimited"),
+        ("retention.ms", _) => flag("--retain-age", &format!("{value}ms")),
+        ("retention.bytes", "-1") => flag("--retain-bytes", "unlimited"),
+        ("retention.bytes", _) => flag("--retain-bytes", &with_needed_unit(value)),
+        ("segment.bytes", _) => flag("--segment-bytes", value),
+        ("cleanup.policy", "compact") => Some(vec!["--compact".to_owned()]),
+        ("key.separator", _) => flag("-K", value),
+        _ => None,
+    }
+}
+
+/// The likely gRPC address of a broker. A port that doesn't look like Kafka's (9092, 19092, ...) may be the right one.
+fn grpc_address(broker: &str) -> String {
+    let split =
+        broker.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)));
+    match split {
+        Some((host, port)) if (9092..=9099).contains(&(port % 10_000)) => format!("{host}:8400"),
+        Some(_) => broker.to_owned(),
+        None => format!("{broker}:8400"),
+    }
+}
+
+fn time(value: &str) -> String {
+    format!("@{value}")
+}
+
+/// Kafka reads a time without a zone as UTC, and proglog as local time.
+fn utc_time(value: &str) -> String {
+    match CalendarTime::parse(value) {
+        Some(CalendarTime::WithoutZone(time)) => format!("@{time}Z"),
+        _ => time(value),
+    }
+}
+
+fn signed(number: &str) -> String {
+    if number.starts_with(['+', '-']) { number.to_owned() } else { format!("+{number}") }
+}
+
+fn position(value: &str) -> String {
+    match value {
+        "beginning" | "earliest" | "oldest" => "start".to_owned(),
+        // This is rpk's way to read everything and stop, as `read` does without --follow.
+        ":end" => "start".to_owned(),
+        "latest" | "newest" => "end".to_owned(),
+        _ => value.to_owned(),
+    }
 }

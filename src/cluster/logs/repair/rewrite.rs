@@ -9,13 +9,15 @@ use std::sync::Arc;
 
 use tonic::{Code, Status};
 
-use super::obstacles::{self, find_protection};
 use crate::cluster::logs::frontend::Frontend;
 use crate::cluster::requests::peer_copy::{self, lacks_record};
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
-use crate::log::node::replica::{AppliedLog, RepairError, Replica, SegmentRepair};
+use crate::log::node::replica::{AppliedLog, Protection, RepairError, Replica, SegmentRepair};
 use crate::log::{Frames, Log, LogEntry, LogError, LogId, Offset, PackProgress, PassControl};
-use crate::service::{LogTable, TemporaryBytes, free_bytes_for_pack};
+use crate::service::{
+    LogTable, ServiceError, TemporaryBytes, bytes_to_free_for_pack, free_bytes_for_pack,
+    limit_of_compaction,
+};
 use crate::text::remedy;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +53,7 @@ pub(in crate::cluster) async fn repair_segment(
         peers.rotate_left(1);
     }
     let Err(error) = result else { return Ok(rewriter.fetched_bytes) };
-    rewriter.blocking(move |it| Err(obstacles::explain(&it.frontend, &it.log, offset, error))).await
+    rewriter.blocking(move |it| Err(explain(&it.frontend, &it.log, offset, error))).await
 }
 
 /// Lets a peer change places with the first peer.
@@ -145,7 +147,7 @@ impl Rewriter {
     }
 
     async fn catch_up(&self) -> Result<(), RepairError> {
-        self.frontend.wait_for_read_index().await.map_err(obstacles::of_read_index)
+        self.frontend.wait_for_read_index().await.map_err(of_read_index)
     }
 
     /// Adds the next part from the first source that has one which fits. If that is a peer, it becomes the first of the
@@ -295,4 +297,75 @@ impl PassControl for Rewriter {
     fn set_temporary_bytes(&mut self, n_bytes: u64) {
         self.temporary.set(n_bytes);
     }
+}
+
+// Finds out what is in the way of a repair, so that the status names the true reason and the step that removes it.
+
+/// What keeps a pass from compacting the log up to `limit` now, if anything does.
+pub(super) fn find_protection(
+    frontend: &Frontend,
+    open: &Log,
+    entry: &LogEntry,
+    limit: Offset,
+) -> Result<Option<Protection>, LogError> {
+    let state = &frontend.state;
+    if limit_of_compaction(open, entry, limit, state.limits.hold_bytes)? < limit {
+        let is_young = entry.settings.first_within_lag(open, now_us())? < limit;
+        let last = Offset(limit.0 - 1);
+        return Ok(Some(if is_young { Protection::MinimumLag } else { Protection::Hold(last) }));
+    }
+    let is_paused = state.bucket.get().is_some_and(|served| served.is_compaction_paused());
+    Ok(is_paused.then_some(Protection::Upload))
+}
+
+/// Why the node couldn't catch up with its cluster.
+pub(super) fn of_read_index(error: ServiceError) -> RepairError {
+    match error.cause() {
+        Some(LogError::NoLeader) => RepairError::NoQuorum,
+        Some(full @ LogError::DiskFull { .. }) => RepairError::Failed(full.clone()),
+        _ => RepairError::NotCurrent,
+    }
+}
+
+/// Adds what the log's settings and the disk say about a failed repair of the segment that holds `offset`. Blocks.
+pub(super) fn explain(
+    frontend: &Frontend,
+    log: &Arc<AppliedLog>,
+    offset: Offset,
+    error: RepairError,
+) -> RepairError {
+    let explained = match &error {
+        RepairError::PeersBehind(limit) => why_peers_stay_behind(frontend, log, *limit),
+        RepairError::NoSpace(pack_bytes) => space_to_free(frontend, *pack_bytes),
+        RepairError::Failed(failure) if failure.is_full_disk() => {
+            let segment = log.segments().into_iter().rfind(|it| it.base_offset <= offset);
+            space_to_free(frontend, segment.map_or(0, |it| it.store_bytes))
+        }
+        _ => None,
+    };
+    explained.unwrap_or(error)
+}
+
+/// `None` if the peers' next pass can compact up to `limit`. They have the same settings and holds as this node.
+fn why_peers_stay_behind(
+    frontend: &Frontend,
+    log: &Arc<AppliedLog>,
+    limit: Offset,
+) -> Option<RepairError> {
+    let replica = frontend.member.consensus.replica();
+    let catalog = replica.catalog();
+    let entry = catalog.find(&log.name, Some(log.id)).ok()?;
+    if !entry.settings.compact {
+        return Some(RepairError::CompactionOff { topic: log.name.topic_name() });
+    }
+    let protection = replica.with_log(log, |open| find_protection(frontend, open, entry, limit));
+    protection.ok()?.map(RepairError::PeersHeldBack)
+}
+
+/// `None` if the disk seems to have the space, as when a quota is in the way.
+fn space_to_free(frontend: &Frontend, pack_bytes: u64) -> Option<RepairError> {
+    // The size is an estimate, and a pack adds a header to each block.
+    let with_margin = pack_bytes.saturating_add(pack_bytes / 16);
+    let n_bytes = bytes_to_free_for_pack(&*frontend.table, &frontend.state.config.dir, with_margin);
+    (n_bytes > 0).then_some(RepairError::MustFree(n_bytes))
 }

@@ -1,13 +1,15 @@
 //! The links from this node to its peers: routing, and the fencing checks on their responses.
 
 use std::future::Future;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{RPCError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{AppendError, AppendResult, VoteRequest, VoteResponse};
-use tokio::time::timeout;
+use openraft::type_config::alias::EntryOf;
+use tokio::time::{sleep, timeout};
 use tonic::{Response, Status};
 
 use super::check_quorum::CheckQuorum;
@@ -21,7 +23,7 @@ use crate::cluster::raft::messages;
 use crate::cluster::raft::types::Types;
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
-use crate::wire::peers::{self, Incarnation, Route};
+use crate::wire::peers::{self, EntriesRequest, Incarnation, Route};
 
 /// How long a peer may take to make a request's entries durable.
 pub(crate) const ENTRIES_TIMEOUT: Duration = Duration::from_secs(30);
@@ -151,4 +153,56 @@ pub(crate) async fn with_timeout<T>(
     let responded = timeout(within, call).await;
     let late = || Status::deadline_exceeded(format!("no response within {within:?}"));
     responded.map_err(|_| late())?.map(Response::into_inner)
+}
+
+/// The pause before all peers are asked again.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Fetches entries from peers when this node's copy is damaged.
+///
+/// A leader reads old entries for followers that lag. openraft stops if such a read fails, so the read asks the peers
+/// for a copy. Entries that are committed, or have the same index and term, are identical on all nodes.
+impl Links {
+    /// Returns a prefix of the range, with at least one entry. `term` is the first entry's term.
+    ///
+    /// Returns `None` after a pause if no peer has that entry. The read must not wait for a copy: openraft holds back a
+    /// purge, and all its later commands, until the read has ended.
+    pub(crate) async fn fetch_entries(
+        &self,
+        range: Range<u64>,
+        term: Option<u64>,
+    ) -> Option<Vec<EntryOf<Types>>> {
+        for id in self.peer_table.ids() {
+            match self.fetch_entries_from(id, &range, term).await {
+                Ok(entries) if !entries.is_empty() => return Some(entries),
+                Ok(_) => {}
+                Err(error) => tracing::debug!(%error, "no copy of entry {}", range.start),
+            }
+        }
+        sleep(RETRY_PAUSE).await;
+        None
+    }
+
+    async fn fetch_entries_from(
+        &self,
+        id: u64,
+        range: &Range<u64>,
+        term: Option<u64>,
+    ) -> Result<Vec<EntryOf<Types>>, Status> {
+        let mut client = self.to(id, &Peer::default(), Lane::Entries)?;
+        let request = EntriesRequest {
+            route: Some(self.route(id)),
+            start: range.start,
+            end: range.end,
+            term,
+        };
+        let response = with_timeout(ENTRIES_TIMEOUT, client.get_entries(request)).await?;
+        let entries: Vec<_> =
+            response.entries.into_iter().map(messages::to_entry).collect::<Result<_, _>>()?;
+        let indexes = entries.iter().map(|entry| entry.log_id.index);
+        match indexes.eq((range.start..range.end).take(entries.len())) {
+            true => Ok(entries),
+            false => Err(Status::data_loss("these aren't the entries that were asked for")),
+        }
+    }
 }

@@ -2,13 +2,10 @@
 //!
 //! - `rpc`: the traits of openraft; sends heartbeats, votes and snapshots
 //! - `links`: addresses, and the fencing checks on responses
-//! - `replication_stream`, `in_flight`: pipelined replication
+//! - `in_flight`: pipelined replication
 //! - `check_quorum`: pauses the heartbeats of a leader without a quorum
-//! - `entry_fetch`: fetches entries that are damaged here
 
 pub(super) mod check_quorum;
-pub(super) mod entry_fetch;
 pub(super) mod in_flight;
 pub(super) mod links;
-pub(super) mod replication_stream;
 pub(super) mod rpc;

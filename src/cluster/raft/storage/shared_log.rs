@@ -5,9 +5,10 @@
 //! - Disk I/O runs on threads that may block.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+use std::{io, mem};
 
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -15,12 +16,10 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::{EntryOf, WatchReceiverOf};
 use tokio::sync::watch;
 
-use super::disk_full::DiskFull;
-use super::disk_stalls::DiskStalls;
 use super::entry_cache::EntryCache;
 use crate::cluster::raft::types::{Types, entry_id, raft_entry, wal_entry};
-use crate::cluster::runtime::machine::spawn_blocking;
-use crate::locks::Mutex;
+use crate::cluster::runtime::machine::{may_sleep, spawn_blocking};
+use crate::locks::{Condvar, Mutex, MutexGuard};
 use crate::log::node::replica::{Checkpoint, FrameSource, Replica, WalEntry};
 use crate::log::node::wal::{EntryId, MemberLog};
 use crate::log::{LogError, LogId, Offset};
@@ -239,5 +238,251 @@ impl SharedLog {
             true => commit(&self.wal).map_err(io::Error::other),
             false => blocking(&self.wal, commit).await,
         }
+    }
+}
+
+// The disk-full state, in which writes wait for free space. Peers see a stalled disk, and the node resumes by itself;
+// after an error, openraft would stop for good.
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Whether the disk is full, and the writes that wait for it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DiskFull(Arc<(Mutex<State>, Condvar)>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The first disk-full error. It stays until a write or a probe succeeds while no other write waits.
+    error: Option<LogError>,
+    n_waiting: usize,
+    /// Whether writes wait. They fail while the node starts, which would otherwise hang, and while it stops.
+    may_wait: bool,
+    /// Whether the last checkpoint had no space.
+    lacks_checkpoint: bool,
+}
+
+impl DiskFull {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.0.lock()
+    }
+
+    /// The disk-full error, while the disk is full.
+    pub(crate) fn error(&self) -> Option<LogError> {
+        self.state().error.clone()
+    }
+
+    /// Whether a write waits for free space. openraft responds to nothing meanwhile.
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.state().n_waiting > 0
+    }
+
+    /// Updates the state from the result of a write.
+    pub(crate) fn note<T>(&self, written: &Result<T, LogError>) {
+        let mut state = self.state();
+        match written {
+            // The waiting writes may need more space.
+            Ok(_) if state.n_waiting > 0 => {}
+            Ok(_) => {
+                if state.error.take().is_some() {
+                    tracing::info!("the disk has free space again");
+                }
+            }
+            Err(error) if error.is_full_disk() && state.error.is_none() => {
+                tracing::error!("{error}; nothing is written until space is freed");
+                state.error = Some(error.clone());
+            }
+            Err(_) => {}
+        }
+    }
+
+    /// Logs once that checkpoints have no space. They block nothing, but the WAL grows and trimmed records stay.
+    pub(crate) fn note_checkpoint(&self, error: Option<&LogError>) {
+        let lacked = std::mem::replace(&mut self.state().lacks_checkpoint, error.is_some());
+        if let Some(error) = error.filter(|_| !lacked) {
+            tracing::error!("{error}; there is no checkpoint until space is freed");
+        }
+    }
+
+    pub(crate) fn begin_wait(&self) {
+        self.state().n_waiting += 1;
+    }
+
+    pub(crate) fn end_wait(&self) {
+        self.state().n_waiting -= 1;
+    }
+
+    pub(crate) fn clear(&self) {
+        self.state().error = None;
+    }
+
+    /// Lets writes wait from now on.
+    pub(crate) fn allow_waits(&self) {
+        self.state().may_wait = true;
+    }
+
+    /// Ends all waits: their writes fail.
+    pub(crate) fn abort(&self) {
+        self.state().may_wait = false;
+        self.0.1.notify_all();
+    }
+
+    /// Waits for the retry interval. Returns whether to retry.
+    pub(crate) fn wait(&self) -> bool {
+        let keeps_waiting = |state: &mut State| state.may_wait;
+        self.0.1.wait_timeout_while(self.state(), RETRY_INTERVAL, keeps_waiting).may_wait
+    }
+}
+
+// Detects disk stalls. A stalled disk reports no error, and would block clients indefinitely.
+
+/// The disk operations in progress.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DiskStalls(Arc<Mutex<Waits>>);
+
+#[derive(Debug, Default)]
+struct Waits {
+    n_begun: u64,
+    /// The number of each call, and when it began. There are few at a time.
+    calls: Vec<(u64, Instant)>,
+}
+
+impl DiskStalls {
+    /// Runs a call that may wait for the disk.
+    pub(crate) fn during<T>(&self, call: impl FnOnce() -> T) -> T {
+        self.during_steps(|_| call())
+    }
+
+    /// Runs a call of many steps. It calls its argument after each, so that only a single step can be a stall.
+    pub(crate) fn during_steps<T>(&self, call: impl FnOnce(&dyn Fn()) -> T) -> T {
+        let number = {
+            let mut waits = self.0.lock();
+            waits.n_begun += 1;
+            let number = waits.n_begun;
+            waits.calls.push((number, Instant::now()));
+            number
+        };
+        let _end = End { waits: self, number };
+        call(&|| {
+            if let Some((_, begun)) = self.0.lock().calls.iter_mut().find(|call| call.0 == number) {
+                *begun = Instant::now();
+            }
+        })
+    }
+
+    /// How long the oldest operation has taken so far.
+    pub(crate) fn longest(&self) -> Option<Duration> {
+        self.0.lock().calls.iter().map(|(_, begun)| begun.elapsed()).max()
+    }
+}
+
+/// Ends a call, also if it panics.
+struct End<'a> {
+    waits: &'a DiskStalls,
+    number: u64,
+}
+
+impl Drop for End<'_> {
+    fn drop(&mut self) {
+        self.waits.0.lock().calls.retain(|(number, _)| *number != self.number);
+    }
+}
+
+/// Retries a write until a full disk has free space. openraft would stop for good after an error.
+impl SharedLog {
+    /// Runs a write, and retries it while the disk is full: first with less ballast, then each second. `call`
+    /// must be able to resume after partial progress.
+    pub(crate) fn write<T>(
+        &self,
+        mut call: impl FnMut(&MemberLog) -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
+        let is_full = |written: &Result<T, LogError>| match written {
+            Err(error) => error.is_full_disk() && self.wal.lasting_refusal().is_none(),
+            Ok(_) => false,
+        };
+        let mut is_first = true;
+        let mut attempt = || {
+            if !mem::take(&mut is_first) {
+                // There may be space for this write, though not for all that failed.
+                self.wal
+                    .resume()
+                    .or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) })?;
+            }
+            call(&self.wal)
+        };
+
+        let mut written = self.replica.ballast().retry(&mut attempt);
+        if is_full(&written) && may_sleep() {
+            // Counted first, so that no other write clears the disk-full state.
+            self.disk_full.begin_wait();
+            self.disk_full.note(&written);
+            self.waits.during(|| {
+                while is_full(&written) && self.disk_full.wait() {
+                    written = attempt();
+                }
+            });
+            self.disk_full.end_wait();
+        }
+
+        // A small write may succeed while records are still rejected. The log is asked only while the disk is full,
+        // since that call waits for the write in progress.
+        let is_over = || self.disk_full.error().is_some() && self.wal.refusal().is_none();
+        if written.is_ok() && is_over() {
+            self.disk_full.note(&written);
+        }
+        written
+    }
+
+    /// Checks whether a full disk has free space again, unless a waiting write does that.
+    ///
+    /// # Errors
+    /// Free space no longer helps: the log has to be reopened.
+    pub(crate) async fn probe_free_space(&self) -> io::Result<()> {
+        if self.disk_full.is_awaited() || self.disk_full.error().is_none() {
+            return Ok(());
+        }
+        let log = self.clone();
+        let looked = blocking(&self.wal, move |member| {
+            log.disk_full.note(&member.resume());
+            member.lasting_refusal().map_or(Ok(()), Err)
+        });
+        // While the disk counts as full, appends are rejected before openraft could notice that the log has failed.
+        looked.await.inspect_err(|_| self.disk_full.clear())
+    }
+
+    /// Like [`SharedLog::write`], on the blocking pool. Raft waits for it and starts no other write meanwhile, so only
+    /// this one can show a stall.
+    pub(crate) async fn write_blocking<T: Send + 'static>(
+        &self,
+        call: impl FnMut(&MemberLog) -> Result<T, LogError> + Send + 'static,
+    ) -> io::Result<T> {
+        let log = self.clone();
+        blocking(&self.wal, move |_| log.waits.during(|| log.write(call))).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_calls_that_have_not_returned_count() {
+        let waits = DiskStalls::default();
+        assert_eq!(waits.longest(), None);
+        let longest = waits.during(|| {
+            waits.during(|| ());
+            waits.longest()
+        });
+        assert!(longest.is_some());
+        assert_eq!(waits.longest(), None);
+    }
+
+    #[test]
+    fn only_the_current_step_counts() {
+        let waits = DiskStalls::default();
+        waits.during_steps(|note_step| {
+            let before = Instant::now();
+            note_step();
+            assert!(waits.0.lock().calls[0].1 >= before);
+        });
     }
 }

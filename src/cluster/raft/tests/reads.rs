@@ -9,7 +9,7 @@ use openraft::{Entry, EntryPayload};
 
 use super::alone;
 use crate::cluster::raft::network::in_flight::n_bytes;
-use crate::cluster::raft::storage::log_reader::LogReader;
+use crate::cluster::raft::storage::log_store::LogReader;
 use crate::cluster::raft::storage::shared_log::SharedLog;
 use crate::cluster::raft::storage::state_machine::StateMachine;
 use crate::cluster::raft::types::{self, Data, log_id};

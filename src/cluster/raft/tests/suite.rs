@@ -9,9 +9,6 @@
 
 use std::sync::Arc;
 
-use crate::log::fs::OsFileSystem;
-use crate::log::node::replica::{Checkpoint, Replica, ReplicaConfig};
-use crate::log::node::wal::{Boundary, EntryId, MemberLog};
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -21,11 +18,13 @@ use openraft::type_config::alias::{
 use openraft::{Entry, EntryPayload, StorageError};
 use tempfile::TempDir;
 
-use crate::cluster::raft::storage::log_reader::LogReader;
-use crate::cluster::raft::storage::log_store::LogStore;
+use crate::cluster::raft::storage::log_store::{LogReader, LogStore};
 use crate::cluster::raft::storage::shared_log::SharedLog;
 use crate::cluster::raft::storage::state_machine::StateMachine;
 use crate::cluster::raft::types::{self, Types, entry_id};
+use crate::log::fs::OsFileSystem;
+use crate::log::node::replica::{Checkpoint, Replica, ReplicaConfig};
+use crate::log::node::wal::{Boundary, EntryId, MemberLog};
 
 type Result<T> = std::io::Result<T>;
 

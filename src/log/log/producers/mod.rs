@@ -1,7 +1,6 @@
 //! The producer tables of a server or a node, by which it recognizes a retry. A table is a cache of its log's frames.
 //!
 //! - `batch`, `table`: a producer's batch, and the rules that decide it
-//! - `key_ring`: the idempotency keys of a table
 //! - `file`, `scan`: a saved table, and reading a table from a file and from frames
 //! - `transfer`: giving the table to a copy of the log
 //! - `unserved`: keeping the saved table usable while a command or the library writes the log
@@ -18,7 +17,6 @@
 mod batch;
 mod budget;
 pub(in crate::log) mod file;
-mod key_ring;
 mod loaded;
 mod log_producers;
 mod scan;

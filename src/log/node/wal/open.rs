@@ -1,20 +1,28 @@
-//! Creates and opens the log of a cluster node. Opening finishes what a crash has interrupted.
+//! Creates, opens, checks and inspects the log of a cluster node. Opening finishes what a crash has interrupted.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use super::entry_index::EntryIndex;
-use super::{MemberLog, RaftFiles};
+use super::read::entry_id;
+use super::{Entry, MemberLog, Payload, RaftFiles};
 use crate::locks::Mutex;
 use crate::log::catalog::{CatalogFile, LogsFolder};
-use crate::log::checking::losses;
+use crate::log::checking::losses::{self, view};
+use crate::log::format::frame::BatchFields;
+#[cfg(feature = "program")]
+use crate::log::format::item::{self, FileKind};
 use crate::log::log::Log;
 use crate::log::raft::{
-    Boundary, CommittedFile, ControlLog, DurableFile, FreshStart, Identity, Journal, Pending,
-    RaftDir, Vote, Watermark,
+    Boundary, CommittedFile, Control, ControlLog, DurableFile, FreshStart, Identity, Journal,
+    Pending, RaftDir, Vote, Watermark,
 };
+use crate::log::reading::scan::Scan;
+use crate::log::reading::view::View;
 use crate::log::system::dir::{Listing, LogDir};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
+#[cfg(feature = "program")]
+use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{CommitPolicy, EntryId, LogConfig, LogError, Offset, SyncPolicy};
 use crate::log::writing::writer::Role;
@@ -250,4 +258,312 @@ fn newest(controls: &ControlLog, batch: Option<EntryId>) -> Option<EntryId> {
         .into_iter()
         .chain(batch)
         .max_by_key(|id| id.index)
+}
+
+/// How many bytes of the newest records are read: more than can have been in flight at a crash.
+const MAX_CHECKED_BYTES: u64 = 64 << 20;
+
+/// Checks, when a node's log is opened, that no entry is missing.
+///
+/// Records are dense, which the segments ensure. What could be missing is a control entry, or the records next to one.
+/// So what lies on both sides of each control entry has to continue its index. Among the newest records, which a crash
+/// may have damaged, every batch is checked.
+impl MemberLog {
+    /// Checks the whole log, except batches that were durable long before the crash.
+    fn check_entries(&self, controls: &ControlLog) -> Result<(), LogError> {
+        let start = controls.snapshot().next_offset;
+        let end = self.log.append_offset();
+        if self.log.first_readable() > start || end < start {
+            let index = controls.snapshot().last.map_or(0, |last| last.index + 1);
+            return Err(LogError::EntryMissing { index, offset: start });
+        }
+
+        for control in controls.entries().values() {
+            let id = control.id;
+            let offset = control.next_offset;
+            let before = self.adjacent(controls, id.index.checked_sub(1), offset.0.checked_sub(1));
+            let after = self.adjacent(controls, id.index.checked_add(1), Some(offset.0));
+
+            // A record with bit rot is not a missing entry: other nodes have copies.
+            let follows = match before {
+                Err(LogError::Corrupt(_)) => true,
+                before => before?.map_or(id.index == 0, |before| {
+                    before.index + 1 == id.index && before.term <= id.term
+                }),
+            };
+            let is_followed = match after {
+                Err(LogError::Corrupt(_)) => true,
+                after => {
+                    after?.is_none_or(|after| id.index + 1 == after.index && id.term <= after.term)
+                }
+            };
+
+            if !follows || !is_followed || offset > end {
+                return Err(LogError::EntryMissing { index: id.index, offset });
+            }
+        }
+
+        self.check_newest(controls, end)
+    }
+
+    /// The entry next to a control entry: another one with this index, or the batch of the record at this offset.
+    /// `None` if there is neither.
+    fn adjacent(
+        &self,
+        controls: &ControlLog,
+        index: Option<u64>,
+        offset: Option<u64>,
+    ) -> Result<Option<EntryId>, LogError> {
+        let snapshot = controls.snapshot();
+        let Some(index) = index else { return Ok(None) };
+        if let Some(control) = controls.entries().get(&index) {
+            return Ok(Some(control.id));
+        }
+        if let Some(last) = snapshot.last.filter(|last| last.index >= index) {
+            return Ok(Some(last));
+        }
+        let is_there =
+            |offset: &u64| (snapshot.next_offset.0..self.log.append_offset().0).contains(offset);
+        match offset.filter(is_there) {
+            Some(offset) => self.entry_of(Offset(offset)).map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Checks each batch of the newest records.
+    fn check_newest(&self, controls: &ControlLog, end: Offset) -> Result<(), LogError> {
+        let segments = self.log.segments();
+        let Some(newest) = segments.last() else { return Ok(()) };
+        let n_records = newest.next_offset.since(newest.base_offset);
+        let mean_bytes = (newest.store_bytes / n_records.max(1)).max(1);
+        let n_checked = n_records.min(MAX_CHECKED_BYTES / mean_bytes);
+        let snapshot = controls.snapshot();
+        let start = Offset(end.0 - n_checked).max(snapshot.next_offset);
+
+        let mut previous = match start == snapshot.next_offset {
+            true => snapshot.last.map(|last| (last, BatchFields::default())),
+            false => None,
+        };
+        let is_first = previous.is_none() && start == snapshot.next_offset;
+        let mut next_index = if is_first { Some(0) } else { None };
+
+        let mut scan = Scan::with_tombstones(self.log.view(), start)?;
+        while let Some(record) = scan.next_record() {
+            let record = record?;
+            let id = entry_id(&record);
+            let continues = match previous {
+                Some((last, batch)) if batch.has_more => last == id,
+                Some((last, _)) => last.term <= id.term && controls.fills(last.index + 1, id.index),
+                None => next_index.take().is_none_or(|first| controls.fills(first, id.index)),
+            };
+            if !continues {
+                return Err(LogError::EntryMissing { index: id.index, offset: record.offset });
+            }
+            previous = Some((id, record.batch()));
+        }
+        Ok(())
+    }
+}
+
+/// Forces a new cluster: makes a node its only member, with the log that it has.
+impl MemberLog {
+    /// Forces a new cluster: makes the node in `dir` its only member, with the IDs `node` and `cluster`. All of its
+    /// entries are kept and committed, whether or not the old cluster had committed them. `members` is the encoded
+    /// membership that names only this node.
+    ///
+    /// A crash leaves the old node, or the new one. If an earlier call was interrupted, this one only finishes that.
+    ///
+    /// # Errors
+    /// The errors of [`MemberLog::open_on`]. If the log rejects entries, the error of [`MemberLog::refusal`]; then
+    /// nothing was changed.
+    pub fn start_afresh_on(
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
+        config: LogConfig,
+        (node, cluster): (u64, u64),
+        members: &[u8],
+    ) -> Result<MemberLog, LogError> {
+        config.validate()?;
+        let (dir, lock) = MemberLog::lock(fs, dir)?;
+        let raft = RaftDir::of(&dir);
+        let was_interrupted = FreshStart::load(&raft)?.is_some();
+        let mut member = MemberLog::recover(dir, lock, config)?;
+        if !was_interrupted {
+            member.files().check(&member.log)?;
+            FreshStart { node, cluster, members: members.to_vec() }.save(&raft)?;
+            member.finish_fresh_start()?;
+        }
+        Ok(member)
+    }
+
+    /// Changes this node to what `fresh-start` says, if there is such a file. Each step may have been done before.
+    fn finish_fresh_start(&mut self) -> Result<(), LogError> {
+        let raft = self.files().dir.clone();
+        let Some(FreshStart { node, cluster, members }) = FreshStart::load(&raft)? else {
+            return Ok(());
+        };
+        if !self.has_newest_members(&members) {
+            self.append_as_leader(node, Control::Membership(members))?;
+        }
+        // If an earlier attempt got this far, a lower count would look like an old copy of `id`.
+        let n_starts = if self.identity.node == node { self.identity.n_starts } else { 1 };
+        self.identity = Identity { node, cluster, n_starts };
+        self.identity.save(&raft)?;
+        let watermark = self.durable_file().watermark();
+        *self.durable_file() = DurableFile::create(&raft, self.identity, watermark)?;
+        self.raise_watermark();
+        self.last().map_or(Ok(()), |last| self.commit(last.index))?;
+        self.save_committed()?;
+        FreshStart::remove(&raft)
+    }
+
+    fn has_newest_members(&self, members: &[u8]) -> bool {
+        self.index().controls.membership_at(u64::MAX).is_some_and(|(_, newest)| newest == members)
+    }
+
+    /// Appends an entry in a new term, as if `node` had been elected by itself.
+    fn append_as_leader(&self, node: u64, control: Control) -> Result<(), LogError> {
+        let last = self.last();
+        let vote = self.vote();
+        let newest = last.map(|last| last.term).max(vote.map(|vote| vote.term));
+        let term = newest.map_or(0, |newest| newest + 1);
+        self.save_vote(Vote { term, node: Some(node), committed: true })?;
+        let id = EntryId { index: last.map_or(0, |last| last.index + 1), term };
+        self.append(&[Entry { id, payload: Payload::Control(control) }]).map(drop)
+    }
+}
+
+/// Inspects a node's directory without changing it.
+impl MemberLog {
+    pub(in crate::log) fn seat_in(dir: &LogDir) -> Result<Seat, LogError> {
+        let raft = RaftDir::of(dir);
+        seat(&raft, &ControlLog::load(&raft)?)
+    }
+
+    /// Inspects a directory whose lock the caller holds.
+    pub(in crate::log) fn summary_of(dir: &LogDir) -> Result<Summary, LogError> {
+        let raft = RaftDir::of(dir);
+        losses::check(dir)?;
+        let controls = ControlLog::load(&raft)?;
+        let seat = seat(&raft, &controls)?;
+        let snapshot = controls.snapshot();
+        let view = view(dir)?;
+        let start = snapshot.next_offset.max(view.first_local());
+        let next_offset = match controls.pending() {
+            None => view.append_offset().max(start),
+            Some(Pending::Truncate { after }) => MemberLog::end_of(&view, start, after)?,
+            Some(Pending::Wipe) => snapshot.next_offset,
+        };
+        let last_batch = match next_offset > start {
+            true => Some(view.with_record(Offset(next_offset.0 - 1), entry_id)?),
+            false => None,
+        };
+        let last_control = controls.entries().last_key_value().map(|(_, entry)| entry.id);
+        let last = [snapshot.last, last_control, last_batch].into_iter().flatten();
+        let last = last.max_by_key(|id| id.index);
+        let lowest_offset =
+            controls.log_start_at(u64::MAX).max(view.first_local()).min(next_offset);
+        Ok(Summary { seat, last, lowest_offset, next_offset })
+    }
+
+    /// The offset after the last record of the entries up to `after`.
+    pub(in crate::log) fn end_of(
+        view: &View,
+        start: Offset,
+        after: Option<u64>,
+    ) -> Result<Offset, LogError> {
+        let mut from = start;
+        let mut to = view.append_offset().max(start);
+        while from < to {
+            let middle = Offset(from.0.midpoint(to.0));
+            match Some(view.with_record(middle, entry_id)?.index) <= after {
+                true => from = middle.next(),
+                false => to = middle,
+            }
+        }
+        Ok(from)
+    }
+}
+
+fn seat(raft: &RaftDir, controls: &ControlLog) -> Result<Seat, LogError> {
+    let identity = Identity::load(raft)?;
+    if let Some(FreshStart { node, cluster, members }) = FreshStart::load(raft)? {
+        let identity = Identity { node, cluster, n_starts: 0 };
+        return Ok(Seat { identity, members: Some(members) });
+    }
+    let members = controls.membership_at(u64::MAX).map(|(_, members)| members.to_vec());
+    Ok(Seat { identity, members })
+}
+
+// A summary of a node's directory, as plain data.
+
+/// A node's identity, and its view of the membership.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Seat {
+    /// The node's ID, cluster ID and incarnation.
+    pub identity: Identity,
+    /// The newest membership that it knows, as encoded by the consensus layer; `None` if, as far as this node knows,
+    /// the cluster hasn't been bootstrapped.
+    pub members: Option<Vec<u8>>,
+}
+
+/// The state of a node's log once it is opened.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Summary {
+    /// Whose log it is.
+    pub seat: Seat,
+    /// The newest entry, committed or not. Of two nodes, the one with the higher term has the more up-to-date log; if
+    /// the terms are the same, the one with the higher index.
+    pub last: Option<EntryId>,
+    /// The log start offset: the first offset that is still kept.
+    pub lowest_offset: Offset,
+    /// The offset after the last record.
+    pub next_offset: Offset,
+}
+
+// The scrub of the Raft state without which a node doesn't start: the files `id`, `vote` and `control`.
+
+#[cfg(feature = "program")]
+impl MemberLog {
+    /// Remembers the segment in which a read of entries has met damage, so that the node purges it soon.
+    pub(crate) fn note_damage(&self, error: &LogError) {
+        let base = match error {
+            LogError::Corrupt(found) => Some(found.segment),
+            LogError::EntryMissing { offset, .. } => {
+                self.log.view().segments().holding(*offset).map(|segment| segment.base)
+            }
+            _ if error.is_disk_fault() => error.store_base(),
+            _ => None,
+        };
+        let Some(base) = base else { return };
+        let mut known = self.damage.lock();
+        if known.as_ref().is_none_or(|(known, _)| *known < base) {
+            tracing::error!("the WAL is damaged: {error}");
+            *known = Some((base, error.to_string()));
+        }
+    }
+
+    /// Writes the damaged files anew, and returns those for which that has failed.
+    pub(in crate::log) fn scrub_raft_files(&self) -> Result<Vec<FileFault>, LogError> {
+        let mut files = self.files();
+        // After a failed write, the files may be newer than the memory.
+        if files.failure().is_some() {
+            return Ok(Vec::new());
+        }
+        let dir = &files.dir;
+        let id = rewrite_if_damaged(
+            &dir.path(FileKind::Id),
+            |bytes| {
+                item::is_single(bytes) && Identity::load(dir).is_ok_and(|it| it == self.identity)
+            },
+            || Identity::save(&self.identity, dir),
+        )?;
+        let vote = rewrite_if_damaged(
+            &dir.path(FileKind::Vote),
+            |bytes| item::is_single(bytes) && Vote::load(dir).is_ok_and(|it| it == files.vote),
+            || Vote::save(files.vote, dir),
+        )?;
+        let control = files.journal.scrub()?;
+        Ok([id, vote, control].into_iter().flatten().collect())
+    }
 }

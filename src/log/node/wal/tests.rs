@@ -6,6 +6,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::log::format::record::NewRecord;
+use crate::log::node::wal::{Boundary, Entry, EntryId, Payload};
 use crate::log::types::{LogConfig, Offset};
 
 const WHO: (u64, u64) = (7, 70);
@@ -291,4 +292,23 @@ fn a_lag_counts_what_comes_after_an_offset() {
     let oldest_us = time_of(start);
     let last = Lag { n_records: 2, store_bytes: frames.len() as u64, oldest_us };
     assert_eq!(member.lag_from(start).expect("a lag"), last);
+}
+
+#[test]
+fn eviction_follows_the_end_through_all_segments() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let config = LogConfig { segment_bytes: 10 << 20, ..LogConfig::default() };
+    let wal = MemberLog::create(&dir.path().join("log"), config, (7, 70), &Boundary::default());
+    let wal = wal.expect("a new WAL");
+    let value = vec![7; 1_000_000];
+    let records = &[NewRecord::new(&value)];
+    let mut evicted = Evicted::default();
+    let mut ends = Vec::from_iter((0..32).map(|index| {
+        let payload = Payload::Batch { records, expected_offset: None };
+        wal.append(&[Entry { id: EntryId { index, term: 1 }, payload }]).expect("an entry");
+        wal.evict_old_pages(&mut evicted);
+        (evicted.0.0, evicted.1 / 1_000_000)
+    }));
+    ends.dedup();
+    assert_eq!(ends, [(0, 0), (0, 4), (0, 8), (0, 10), (10, 4)]);
 }

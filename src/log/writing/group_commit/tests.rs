@@ -2,7 +2,7 @@
 //! writing.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -67,5 +67,26 @@ fn after_a_panic_while_writing_the_log_rejects_appends() {
             let Err(LogError::Failed { cause }) = result else { panic!("{result:?}") };
             assert!(matches!(*cause, LogError::Panicked), "{cause:?}");
         }
+    }
+}
+
+#[test]
+fn exactly_one_waiter_combines_and_then_all_get_their_results() {
+    for _ in 0..200 {
+        let waiters = Waiters::default();
+        let n_combiners = AtomicUsize::new(0);
+        thread::scope(|scope| {
+            for _ in 0..8 {
+                scope.spawn(|| {
+                    while waiters.wait() == Wakeup::Combine {
+                        n_combiners.fetch_add(1, Ordering::Relaxed);
+                        waiters.finish(Err(LogError::Closed));
+                    }
+                    assert!(matches!(waiters.result_of(0), Err(LogError::Closed)));
+                });
+            }
+            waiters.choose_combiner();
+        });
+        assert_eq!(n_combiners.into_inner(), 1);
     }
 }

@@ -9,8 +9,7 @@ use super::super::coding::Coding;
 use super::super::context::Context;
 use super::super::query::Query;
 use super::super::request_error::RequestError;
-use super::body_type::BodyType;
-use super::charset;
+use super::body_type::{self, BodyType};
 use crate::text::object::parse_object;
 
 /// Reads the body, which is empty or has the type of JSON, and the query, which may have the `known` parameters.
@@ -31,7 +30,7 @@ pub(super) async fn read(
         Err(error) => return Err(bodies.reject(request, error).await),
     };
     let body = coding.read_body(bodies, request.into()).await?;
-    Ok((charset::without_byte_order_mark(&body.into_bytes())?, query))
+    Ok((body_type::without_byte_order_mark(&body.into_bytes())?, query))
 }
 
 /// Parses an object. `expected` describes it, with an example.

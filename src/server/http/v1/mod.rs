@@ -5,9 +5,9 @@
 //! - `logs`, `cursors`, `json_body`: named logs and cursors
 //! - `groups`: consumer groups
 //! - `topics`, `topic_append`, `topic_list`: topics; `topic_range` and `topic_merge` find and merge their records
-//! - `append_body`, `body_type`, `charset`, `batch`, `split`, `labels`, `header_count`: parse an append
+//! - `append_body`, `body_type`, `batch`, `split`, `header_count`: parse an append
 //! - `list_query`, `offset_lookup`, `tag`, `range_reader`: resolve and read a range
-//! - `ndjson`, `page`, `events`, `entity`, `chunk`, `list_response`: write responses
+//! - `page`, `events`, `chunk`, `list_response`: write responses
 //!
 //! Invariants
 //! - A streamed response holds one chunk in memory, whatever the client asks for. The next one is read only when the
@@ -22,21 +22,17 @@ mod append_body;
 mod batch;
 mod body_type;
 mod bucket;
-mod charset;
 mod chunk;
 mod cursors;
 mod decode;
-mod entity;
 mod events;
 mod groups;
 mod header_count;
 mod json_body;
-mod labels;
 mod list;
 mod list_query;
 mod list_response;
 mod logs;
-mod ndjson;
 mod offset_lookup;
 mod page;
 mod range_reader;

@@ -8,7 +8,7 @@ use crate::log::{DefinitionChange, LogEntry, LogName, SettingsChange, TopicActio
 use crate::server::admission::Need;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_controller;
-use crate::service::kafka_settings::shown_settings::{Config, DEFAULT};
+use crate::service::kafka_settings::topic_settings::{Config, DEFAULT};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::repeated;
 use crate::wire::kafka::request::{ConfigChange, ConfigResource};

@@ -2,20 +2,22 @@
 
 use std::time::Duration;
 
+use regex::bytes::{Regex, RegexBuilder};
 use tokio::time::Instant;
 
 use super::membership::{ask, member_metadata, new_member_id};
 use super::operations;
-use super::patterns::matching_topics;
 use super::topic_ids::{first_log_of, id_of_log};
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::call::{Call, Resource, topics};
 use crate::server::kafka::groups::any::AnyGroup;
 use crate::server::kafka::groups::assignors::{RANGE, UNIFORM};
 use crate::server::kafka::groups::consumer::{DescribedMember, Description, Heartbeat};
 use crate::server::kafka::groups::partitions::{TopicNames, by_topic};
 use crate::server::kafka::groups::state::{Progress, Reply};
+use crate::service::blocking::spawn_blocking;
 use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::pattern::translate;
 use crate::wire::kafka::request::{ConsumerHeartbeat, GroupsToDescribe};
 use crate::wire::kafka::writer::Writer;
 
@@ -200,4 +202,44 @@ fn write_member(out: &mut Writer, member: DescribedMember) -> &mut Writer {
         out.end();
     }
     out.since(1, |member_type| member_type.bool(!member.is_classic))
+}
+
+// Finds the topics that match a member's regular expression.
+
+/// The most memory that a compiled pattern may take.
+const MAX_COMPILED_BYTES: usize = 1 << 20;
+
+/// Returns the topics whose whole name matches, among those that the caller may subscribe to.
+async fn matching_topics(call: &Call<'_>, pattern: &str) -> Result<TopicNames, Failure> {
+    if pattern.is_empty() {
+        return Ok(TopicNames::new());
+    }
+    let catalog = call.set.backend.cached_catalog().ok_or(code::COORDINATOR_NOT_AVAILABLE)?;
+    let caller = call.caller.clone();
+    let pattern = pattern.to_owned();
+    let search = move || {
+        let regex = compile(&pattern)?;
+        let matching = topics(&catalog).filter(|name| regex.is_match(name.as_str().as_bytes()));
+        let allowed = matching.filter(|name| caller.may(name, Need::Subscribe));
+        let names: TopicNames = allowed.map(ToString::to_string).collect();
+        // The member must not lose the topics that only stored rules allow.
+        if caller.lacked_trust() {
+            return Err(Failure::from(code::COORDINATOR_NOT_AVAILABLE));
+        }
+        Ok(names)
+    };
+    spawn_blocking(search).await.map_err(|_| code::COORDINATOR_NOT_AVAILABLE)?
+}
+
+fn compile(pattern: &str) -> Result<Regex, Failure> {
+    let rejected = |reason: &str| {
+        code::INVALID_REGULAR_EXPRESSION.because(format!(
+            "correct or shorten the subscription's pattern, which has RE2's syntax: {reason}"
+        ))
+    };
+    let translated = translate(pattern).map_err(|reason| rejected(&reason))?;
+    // A translated pattern is valid, so only the limits on its size and its depth can reject it.
+    let built =
+        RegexBuilder::new(&translated).unicode(false).size_limit(MAX_COMPILED_BYTES).build();
+    built.map_err(|_| rejected("it is too large, or its groups are nested too deeply"))
 }

@@ -2,7 +2,7 @@
 
 use super::{
     acls, cluster, configs, consumer_groups, delete_records, fetch, group_admin, list_offsets,
-    membership, metadata, offsets, reassignments, topics, transaction_admin, transactions, users,
+    membership, metadata, offsets, reassignments, topics, transactions, users,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::fetch_session::FetchSession;
@@ -45,9 +45,9 @@ pub(in crate::server::kafka) async fn respond(
             transactions::commit_offsets(call, &claim, &member, &topics, out).await
         }
         Other::EndTxn { claim, is_commit } => transactions::end(call, &claim, is_commit, out).await,
-        Other::ListTransactions(filter) => transaction_admin::list(call, &filter, out).await?,
-        Other::DescribeTransactions(ids) => transaction_admin::describe(call, ids, out).await,
-        Other::DescribeProducers(topics) => transaction_admin::producers(call, topics, out).await,
+        Other::ListTransactions(filter) => transactions::list(call, &filter, out).await?,
+        Other::DescribeTransactions(ids) => transactions::describe(call, ids, out).await,
+        Other::DescribeProducers(topics) => transactions::producers(call, topics, out).await,
         Other::ListOffsets(request) => list_offsets::list(call, request, out).await,
         Other::JoinGroup(group, join) => membership::join(call, &group, join, out).await,
         Other::SyncGroup(claim, assignments) => {

@@ -19,7 +19,7 @@ use crate::server::ServerConfig;
 use crate::server::admission::Caller;
 use crate::server::kafka::broker::{Broker, Endpoint, TopicDefaults};
 use crate::server::kafka::call::{Call, Client};
-use crate::server::kafka::decoded::DecodedRequest;
+use crate::server::kafka::connection::DecodedRequest;
 use crate::server::kafka::watched::Watched;
 use crate::service::{
     Backend, BucketAction, BucketStatus, Limits, LocalLogSetConfig, LogCopy, LogRegistry, LogTable,

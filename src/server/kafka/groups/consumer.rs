@@ -12,8 +12,8 @@
 //! All other partitions are read throughout. A member that blocks step 3 for its rebalance timeout is removed. Each join
 //! and each release raises the group's epoch, which becomes that member's epoch, and so dates the member's commits.
 //!
-//! The methods do no I/O. A request only records what it says, and waits. The coordinator then runs the assignor
-//! (`targets`), and calls [`ConsumerGroup::take_output`], which takes the waiting members one step further.
+//! The methods do no I/O. A request only records what it says, and waits. The coordinator then runs the assignor,
+//! and calls [`ConsumerGroup::take_output`], which takes the waiting members one step further.
 //!
 //! Invariants
 //! - A partition is granted only while nobody holds it. That goes by the topic's name, as commits and fetches do.
@@ -22,30 +22,32 @@
 //! - A reply is handed out only together with the state that it shows, which the coordinator stores first.
 
 mod classic;
-mod commits;
-mod description;
 mod heartbeat;
 mod member;
-mod stored;
-mod targets;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-pub(in crate::server::kafka) use self::commits::{CommitKind, HeldTopics};
-pub(in crate::server::kafka) use self::description::{DescribedMember, Description};
-pub(in crate::server::kafka) use self::heartbeat::Heartbeat;
 use self::member::{Consumer, Holders, Subscription};
 use super::assignors::{RANGE, UNIFORM};
 use super::member::OVERHEAD_BYTES;
 use super::state::{Reply, Room};
-use crate::log::LogId;
+use crate::log::{CONSUMER, LogId, StoredConsumer, StoredGroup, StoredMember};
+use crate::server::kafka::groups::assignors::{Subscriber, assign};
+use crate::server::kafka::groups::member::MemberMetadata;
+use crate::server::kafka::groups::partitions::{
+    Partitions, Topic, TopicNames, TopicSource, by_topic, encode_assignment, encode_subscription,
+};
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
-use crate::wire::kafka::request::MemberId;
+use crate::wire::kafka::reader::Topics;
+use crate::wire::kafka::request::{Commit, ConsumerHeartbeat, MemberId};
+use crate::wire::kafka::writer::Writer;
+
+pub(in crate::server::kafka) use self::heartbeat::Heartbeat;
 
 /// The pause before a group whose write has failed is stored again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -239,4 +241,310 @@ impl<T> ConsumerGroup<T> {
 fn raise(epoch: &mut i32) -> i32 {
     *epoch = epoch.checked_add(1).unwrap_or(1);
     *epoch
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::server::kafka) enum CommitKind {
+    Plain,
+    Transactional,
+}
+
+/// The topics in which a committing member holds partitions, by name.
+#[derive(Debug, Default)]
+pub(in crate::server::kafka) struct HeldTopics(BTreeMap<Arc<str>, Arc<Topic>>);
+
+impl HeldTopics {
+    /// Rejects offsets that belong to an earlier topic of this name. They would skip records of the present one.
+    pub(in crate::server::kafka) fn check(
+        &self,
+        name: &str,
+        source: &impl TopicSource,
+    ) -> Result<(), Failure> {
+        if self.0.get(name).is_some_and(|held| source.topic_id(name) != Some(held.id)) {
+            return Err(code::UNKNOWN_TOPIC_OR_PARTITION
+                .because("the topic that the member was reading has been deleted"));
+        }
+        Ok(())
+    }
+}
+
+/// Decides which offsets a member may commit.
+///
+/// A member's epoch rises while it goes on reading, so a commit may carry an older one. It is accepted for a partition
+/// that the member has held without a break since that epoch, as in KIP-1251.
+impl<T> ConsumerGroup<T> {
+    /// Checks that a member may commit all of these offsets.
+    pub(super) fn check_commit(
+        &self,
+        member: &MemberId,
+        epoch: i32,
+        offsets: &Topics<Commit>,
+        kind: CommitKind,
+    ) -> Result<HeldTopics, ErrorCode> {
+        let is_transactional = kind == CommitKind::Transactional;
+        // As in a classic group, a transaction needn't name a member.
+        if epoch < 0
+            && (!self.has_members() || (is_transactional && *member == MemberId::default()))
+        {
+            return Ok(HeldTopics::default());
+        }
+
+        let member = self.find(member)?;
+        let topics = by_topic(member.held.keys()).into_iter();
+        let held =
+            BTreeMap::from_iter(topics.map(|(it, _)| (Arc::clone(&it.name), Arc::clone(it))));
+        let may_commit = |name: &str, number: i32| {
+            match held.get(name).and_then(|topic| member.held.get(&topic.partition(number))) {
+                Some(granted_at) => *granted_at <= epoch,
+                // A transaction that has outlasted a revocation has records which the next holder processes too.
+                None if is_transactional && self.is_subscribed(name) => false,
+                None => epoch == member.epoch,
+            }
+        };
+
+        let mut offsets = offsets.iter();
+        if member.may_have_epoch(epoch)
+            && offsets.all(|(name, commits)| commits.iter().all(|it| may_commit(name, it.index)))
+        {
+            Ok(HeldTopics(held))
+        } else if is_transactional || member.is_classic() {
+            Err(code::ILLEGAL_GENERATION)
+        } else {
+            Err(code::STALE_MEMBER_EPOCH)
+        }
+    }
+
+    /// Whether any member subscribes to a topic.
+    fn is_subscribed(&self, topic: &str) -> bool {
+        self.members.values().any(|member| member.subscribes_to(topic))
+    }
+}
+
+/// The shortest time between two searches for topics that were created, deleted or given more partitions.
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
+
+/// All that the assignor needs to know of a group.
+pub(super) struct Plan {
+    assignor: &'static str,
+    members: Vec<Subscriber>,
+    /// The topics for which the current targets are right. `None` if the members have changed.
+    planned_for: Option<Arc<KnownTopics>>,
+}
+
+pub(super) struct Targets {
+    topics: KnownTopics,
+    of_members: Vec<(String, Partitions)>,
+}
+
+impl Plan {
+    /// Returns `None` if the current targets are still right.
+    pub(super) fn run(self, source: &impl TopicSource) -> Option<Targets> {
+        let subscribed = self.members.iter().flat_map(|it| it.topics.iter().map(String::as_str));
+        let mut topics = KnownTopics::new();
+        for name in subscribed {
+            if !topics.contains_key(name) {
+                let found = source.topic_id(name).map(|id| (id, source.n_partitions(name)));
+                topics.insert(name.to_owned(), found);
+            }
+        }
+        if self.planned_for.as_deref() == Some(&topics) {
+            return None;
+        }
+        let sizes = topics.iter().filter_map(|(name, found)| {
+            found.map(|(id, n_partitions)| (Topic::new(name, id), n_partitions))
+        });
+        let targets = assign(self.assignor, &self.members, &sizes.collect());
+        let ids = self.members.into_iter().map(|member| member.id);
+        Some(Targets { topics, of_members: ids.zip(targets).collect() })
+    }
+}
+
+/// Computes the members' targets. That may take long, so it works on a copy, while the group isn't locked.
+impl<T> ConsumerGroup<T> {
+    /// Returns a plan to run, if the targets may be out of date.
+    pub(super) fn plan(&mut self, now: Instant) -> Option<Plan> {
+        if self.planned_at.is_some_and(|at| now < at + LOOKUP_INTERVAL) {
+            return None;
+        }
+        let members = self.members.iter().map(|(id, member)| Subscriber {
+            id: id.clone(),
+            instance: member.metadata.instance.clone(),
+            topics: Arc::clone(&member.subscription.topics),
+            previous: Arc::clone(&member.target),
+        });
+        Some(Plan {
+            assignor: self.assignor(),
+            members: members.collect(),
+            planned_for: self.planned_at.replace(now).map(|_| Arc::clone(&self.topics)),
+        })
+    }
+
+    /// Takes the members' present targets for up to date, without running a plan.
+    pub(super) const fn keep_targets(&mut self, now: Instant) {
+        self.planned_at = Some(now);
+    }
+
+    /// Adopts the result of a plan. If the group has changed meanwhile, the next plan corrects it.
+    pub(super) fn set_targets(&mut self, targets: Targets) {
+        self.topics = Arc::new(targets.topics);
+        for (id, target) in targets.of_members {
+            let Some(member) = self.members.get_mut(&id) else { continue };
+            // A member that has stopped reads nothing, so nobody has to wait for it.
+            if member.has_left {
+                let released = member.release(&mut self.holders, |it| !target.contains(it));
+                self.is_unstored |= !released.is_empty();
+            }
+            member.set_target(target);
+        }
+    }
+}
+
+pub(in crate::server::kafka) struct Description {
+    pub(in crate::server::kafka) state: &'static str,
+    pub(in crate::server::kafka) epoch: i32,
+    pub(in crate::server::kafka) assignor: &'static str,
+    pub(in crate::server::kafka) members: Vec<DescribedMember>,
+}
+
+pub(in crate::server::kafka) struct DescribedMember {
+    pub(in crate::server::kafka) id: String,
+    pub(in crate::server::kafka) instance: Option<String>,
+    pub(in crate::server::kafka) client_id: String,
+    pub(in crate::server::kafka) host: String,
+    pub(in crate::server::kafka) is_classic: bool,
+    pub(in crate::server::kafka) epoch: i32,
+    pub(in crate::server::kafka) named: TopicNames,
+    pub(in crate::server::kafka) pattern: String,
+    pub(in crate::server::kafka) assignment: Partitions,
+    pub(in crate::server::kafka) target: Partitions,
+}
+
+impl Description {
+    pub(in crate::server::kafka) fn retain_topics(&mut self, is_visible: impl Fn(&str) -> bool) {
+        for member in &mut self.members {
+            member.named.retain(|name| is_visible(name));
+            member.assignment.retain(|partition| is_visible(&partition.topic.name));
+            member.target.retain(|partition| is_visible(&partition.topic.name));
+        }
+    }
+}
+
+/// A copy of a group for administrators, from which a caller's forbidden topics can be removed without a lock.
+impl<T> ConsumerGroup<T> {
+    /// Kafka's name for the group's state.
+    pub(super) fn state(&self) -> &'static str {
+        let is_stable =
+            self.planned_at.is_some() && self.members.values().all(|it| it.has_target());
+        if is_stable { "Stable" } else { "Reconciling" }
+    }
+
+    pub(in crate::server::kafka) fn describe(&self) -> Description {
+        let members = self.members.iter().map(|(id, member)| DescribedMember {
+            id: id.clone(),
+            instance: member.metadata.instance.clone(),
+            client_id: member.metadata.client_id.clone(),
+            host: member.metadata.host.clone(),
+            is_classic: member.is_classic(),
+            epoch: if member.has_left { ConsumerHeartbeat::RESTART } else { member.epoch },
+            named: TopicNames::clone(&member.subscription.named),
+            pattern: member.subscription.pattern.clone(),
+            assignment: member.assignment.clone(),
+            target: Partitions::clone(&member.target),
+        });
+        Description {
+            state: self.state(),
+            epoch: self.epoch,
+            assignor: self.assignor(),
+            members: members.collect(),
+        }
+    }
+}
+
+/// Stores a group as a stable classic group without a leader, followed by an extension. All code that only needs the
+/// members and their topics thus reads both kinds alike. `docs/internals/format-catalog.md` specifies the bytes.
+impl<T> ConsumerGroup<T> {
+    fn encode(&self) -> Vec<u8> {
+        let assignor = self.assignor();
+        let mut out = Writer::bare();
+        out.i8(StoredGroup::STABLE).i32(self.epoch).string(CONSUMER).string(assignor).string("");
+        out.array(&self.members, |out, (id, member)| {
+            let mut metadata = member.metadata.clone();
+            if !member.is_classic() {
+                let subscription = encode_subscription(&member.subscription.topics);
+                metadata.protocols.push((assignor.to_owned(), subscription));
+            }
+            metadata.encode(out.string(id)).bytes(&encode_assignment(&member.assignment))
+        });
+        out.i8(StoredConsumer::VERSION);
+        self.members.values().for_each(|member| member.encode_extension(&mut out));
+        out.bytes
+    }
+
+    /// Restores a stored group. All its members begin a new session, and their assignments are their first targets.
+    pub(super) fn decode(stored: &StoredGroup<'_>, now: Instant) -> Option<ConsumerGroup<T>> {
+        let mut group = ConsumerGroup::after(stored.generation);
+        for (member, extension) in stored.members.iter().zip(stored.consumers()?) {
+            let mut decoded = Consumer::decode(stored, member, extension, now);
+            decoded.subscription = group.share(decoded.subscription);
+            group.insert(member.id, decoded);
+        }
+        Some(group)
+    }
+}
+
+impl Consumer {
+    fn encode_extension(&self, out: &mut Writer) {
+        out.bool(self.is_classic()).bool(self.has_acknowledged).bool(self.has_left);
+        out.i32(self.first_epoch).i32(self.epoch).string(&self.assignor);
+        out.string(&self.subscription.pattern);
+        out.values(&*self.subscription.named, |out, name| out.string(name));
+        out.array(by_topic(self.held.keys()), |out, (topic, numbers)| {
+            out.string(&topic.name).i64(topic.id.0.cast_signed());
+            out.array(numbers, |out, it| out.i32(it).i32(self.held[&topic.partition(it)]))
+        });
+    }
+
+    fn decode<'a>(
+        group: &StoredGroup<'a>,
+        stored: &StoredMember<'a>,
+        extension: StoredConsumer<'_>,
+        now: Instant,
+    ) -> Consumer {
+        let names = |names: Vec<&str>| TopicNames::from_iter(names.into_iter().map(str::to_owned));
+        let mut metadata = MemberMetadata::of(stored);
+        let mut topics = TopicNames::new();
+        if !extension.is_classic {
+            metadata.protocols.clear();
+            topics = names(group.subscribed(stored));
+        }
+        let subscription =
+            Subscription::new(names(extension.named), extension.pattern.to_owned(), topics);
+
+        let mut held = BTreeMap::new();
+        for stored in extension.held {
+            let topic = Topic::new(stored.name, stored.id);
+            held.extend(
+                stored.grants.iter().map(|&(number, epoch)| (topic.partition(number), epoch)),
+            );
+        }
+
+        let mut assigned = BTreeSet::new();
+        for (topic, numbers) in group.assignment(stored) {
+            assigned.extend(numbers.into_iter().map(|number| (topic, number.cast_signed())));
+        }
+        let assignment = held.keys().filter(|it| assigned.contains(&(&*it.topic.name, it.number)));
+
+        let mut member = Consumer {
+            assignor: extension.assignor.to_owned(),
+            first_epoch: extension.first_epoch,
+            epoch: extension.epoch,
+            assignment: assignment.cloned().collect(),
+            has_acknowledged: extension.has_acknowledged,
+            has_left: extension.has_left,
+            ..Consumer::new(metadata, subscription.into(), now)
+        };
+        member.held = held;
+        member.set_target(member.assignment.clone());
+        member
+    }
 }

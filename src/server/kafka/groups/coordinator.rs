@@ -17,28 +17,32 @@
 //!   them from the catalog, they have to join again as new members, and a later coordinator doesn't know their
 //!   generation.
 
-mod expiry;
-mod history;
-mod recent;
-mod removed;
 mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::future::pending;
+use std::hash::{BuildHasher, Hash, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+use lru::LruCache;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock, oneshot};
-use tokio::time::{Instant, timeout};
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep, timeout};
 
-use self::history::History;
 use super::any::{AnyGroup, Listing};
 use super::consumer::{CommitKind, HeldTopics};
 use super::state::{Reply, Room};
 use crate::locks::{Mutex, MutexGuard};
-use crate::log::{Catalog, Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
+use crate::log::{
+    Catalog, Change, Cursor, GENERATION_FLOOR, GroupChange, LogId, LogName, OffsetUpdate,
+};
 use crate::server::kafka::failure::of_coordinator;
 use crate::service::LogRegistry;
+use crate::service::audit::{Actor, Event};
+use crate::text::time::now_us;
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::request::{Commit, Membership};
@@ -417,5 +421,180 @@ impl Size {
     const fn replace(&mut self, old: Size, new: Size) {
         self.n_bytes = self.n_bytes - old.n_bytes + new.n_bytes;
         self.unstored_bytes = self.unstored_bytes - old.unstored_bytes + new.unstored_bytes;
+    }
+}
+
+/// How long a group is remembered, unless `--group-retention` is shorter. This is the interval of Kafka's clean-up.
+const LIFETIME: Duration = Duration::from_secs(600);
+
+/// Remembers the groups that were used recently, so that one without members and offsets is still `Empty`.
+///
+/// Kafka keeps such a group until its next clean-up, and scripts rely on that: they delete a topic, which takes the
+/// offsets with it, and then the group. Nothing is stored, so a new coordinator doesn't know these groups.
+impl LastUse {
+    fn keeps_group(&self, catalog: &Catalog) -> bool {
+        let exists = |(name, id): &(LogName, LogId)| catalog.get(name).is_ok_and(|it| it.id == *id);
+        Instant::now() < self.expires_at && !self.log.as_ref().is_some_and(exists)
+    }
+}
+
+impl Coordinator {
+    /// Notes that a group's offsets have changed, or that its last member has left.
+    pub(in crate::server::kafka) fn note_use(&self, group: &str) {
+        let Some(catalog) = self.cached_catalog() else { return };
+        let log = catalog.logs_with_cursor(group).next().map(|log| (log.name.clone(), log.id));
+        let expires_at = Instant::now() + self.retention.unwrap_or(LIFETIME).min(LIFETIME);
+        remember(&mut self.state().history.groups, group.to_owned(), LastUse { expires_at, log });
+    }
+
+    pub(in crate::server::kafka) fn note_deletion(&self, group: &str) {
+        self.state().history.groups.pop(group);
+    }
+
+    /// Whether a group exists even if it has neither members nor offsets.
+    pub(in crate::server::kafka) fn is_recent(&self, group: &str, catalog: &Catalog) -> bool {
+        self.state().history.groups.peek(group).is_some_and(|last| last.keeps_group(catalog))
+    }
+
+    /// The groups for which [`Coordinator::is_recent`] is true.
+    pub(in crate::server::kafka) fn recent(&self, catalog: &Catalog) -> Vec<String> {
+        let state = self.state();
+        let kept = state.history.groups.iter().filter(|(_, last)| last.keeps_group(catalog));
+        kept.map(|(name, _)| name.clone()).collect()
+    }
+}
+
+/// Remembers the members of the consumer protocol that were told of their removal, until they join again.
+///
+/// Java's consumer then forgets its epoch at once, but keeps its partitions until the next poll. A commit in between
+/// has the epoch -1. An empty group would take it for one from outside, and so let it undo a reset.
+impl Coordinator {
+    /// Notes whether the response to a member's heartbeat says that it was removed.
+    pub(in crate::server::kafka) fn note_heartbeat(&self, group: &str, id: &str, is_removed: bool) {
+        let History { members, hasher, .. } = &mut self.state().history;
+        let hash = hasher.hash_one((group, id));
+        if is_removed {
+            remember(members, hash, ());
+        } else {
+            members.pop(&hash);
+        }
+    }
+
+    fn check_not_removed(&self, claim: &Membership) -> Result<(), Failure> {
+        let History { members, hasher, .. } = &self.state().history;
+        if claim.generation < 0
+            && members.contains(&hasher.hash_one((&*claim.group, &*claim.member.id)))
+        {
+            return Err(code::UNKNOWN_MEMBER_ID.into());
+        }
+        Ok(())
+    }
+}
+
+// What the coordinator remembers of groups and members that have gone, in bounded memory.
+
+/// Beyond this many groups, or this many members, the oldest entry is forgotten.
+const MAX_ENTRIES: usize = 10_000;
+
+#[derive(Debug)]
+struct History {
+    groups: LruCache<String, LastUse>,
+    /// A hash of each removed member's group and id, because an id may be long.
+    members: LruCache<u64, ()>,
+    hasher: RandomState,
+}
+
+#[derive(Debug)]
+struct LastUse {
+    expires_at: Instant,
+    /// A log in which the group had an offset. If that log outlives the group's offsets, the group was deleted through
+    /// another interface, which doesn't tell the coordinator.
+    log: Option<(LogName, LogId)>,
+}
+
+/// A cache with a capacity would allocate all of it at once, so [`remember`] keeps the limit instead.
+impl Default for History {
+    fn default() -> History {
+        History {
+            groups: LruCache::unbounded(),
+            members: LruCache::unbounded(),
+            hasher: RandomState::new(),
+        }
+    }
+}
+
+fn remember<K: Hash + Eq, V>(cache: &mut LruCache<K, V>, key: K, value: V) {
+    cache.put(key, value);
+    if cache.len() > MAX_ENTRIES {
+        cache.pop_lru();
+    }
+}
+
+/// A new coordinator expires nothing for this long, or for the retention if that is shorter, so that consumers can
+/// return after an outage.
+const GRACE: Duration = Duration::from_secs(600);
+
+/// The bounds of the pause between two searches for idle groups.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(60);
+
+/// How many groups are checked before the search yields to other tasks.
+const GROUPS_PER_STEP: usize = 64;
+
+/// The Unix time in microseconds that was this long ago.
+fn ago_us(duration: Duration) -> u64 {
+    now_us().saturating_sub(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))
+}
+
+/// Deletes the offsets of groups that have been idle for `--group-retention`.
+///
+/// A group's idle time counts from the last update of any of its cursors. The cursors' times are also renewed when the
+/// last member leaves, and by commits that repeat the same offset. A working group therefore doesn't lose its offsets
+/// just because its topic gets no new records.
+impl Coordinator {
+    /// True if a cursor's time is so old that a commit has to renew it, even if the offset stays the same.
+    pub(in crate::server::kafka) fn needs_renewal(&self, cursor: &Cursor) -> bool {
+        self.retention.is_some_and(|retention| cursor.updated_us < ago_us(retention / 10))
+    }
+
+    async fn expire_groups(self: &Arc<Self>) -> Infallible {
+        let Some(retention) = self.retention else { return pending().await };
+        loop {
+            sleep((retention / 10).clamp(MIN_PAUSE, MAX_PAUSE)).await;
+            // An error is ignored, because the next search tries again.
+            let _ = self.expire_idle(retention).await;
+        }
+    }
+
+    async fn expire_idle(self: &Arc<Self>, retention: Duration) -> Result<(), Failure> {
+        let term = self.term().await?;
+        if self.state_in(term)?.loaded_at.is_none_or(|at| at.elapsed() < retention.min(GRACE)) {
+            return Ok(());
+        }
+        let set = self.logs.set().map_err(of_coordinator)?;
+        let catalog = set.backend.read_barrier().await.map_err(of_coordinator)?;
+        let before_us = ago_us(retention);
+        let mut after = "";
+        loop {
+            let mut names = Vec::from_iter(catalog.group_names(after).take(GROUPS_PER_STEP));
+            let Some(last) = names.last() else { return Ok(()) };
+            after = last;
+            names.retain(|name| catalog.expired(name, before_us).next().is_some());
+            let expired = names.into_iter().map(|name| self.expire(term, name, before_us));
+            join_all(expired).await.into_iter().collect::<Result<(), _>>()?;
+            yield_now().await;
+        }
+    }
+
+    /// Deletes the offsets of one group. The catalog checks again that the group is idle, so the offsets stay if a
+    /// commit has arrived since the search.
+    async fn expire(&self, term: u64, name: &str, before_us: u64) -> Result<(), Failure> {
+        // A group that is in memory may have members which are still joining, and which the catalog doesn't list yet.
+        if self.state_in(term)?.groups.contains_key(name) {
+            return Ok(());
+        }
+        self.store(term, Change::Group(name.to_owned(), GroupChange::Expire { before_us })).await?;
+        Actor::default().log(&Event::group_expired(name));
+        Ok(())
     }
 }

@@ -26,21 +26,17 @@
 //! - A static member stays until its session ends, even if it misses a rebalance.
 //! - A generation or an assignment is handed out only after [`Group::take_output`] has asked to store it.
 
-mod protocols;
-mod rebalance;
-mod room;
-mod stored;
-
 use std::collections::BTreeMap;
 use std::mem;
 
 use tokio::time::Instant;
 
-pub(in crate::server::kafka) use self::room::Room;
 use super::member::{Member, MemberMetadata, OVERHEAD_BYTES};
 use super::partitions::Partitions;
+use crate::log::StoredGroup;
 use crate::wire::kafka::error_code::{self as code, ErrorCode};
 use crate::wire::kafka::request::MemberId;
+use crate::wire::kafka::writer::Writer;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server::kafka) enum Phase {
@@ -443,6 +439,257 @@ impl<T> Group<T> {
         let mut member = self.members.remove(id)?;
         self.replies.extend(member.waiting.take().map(|request| (request, Reply::Rejected(error))));
         Some(member)
+    }
+}
+
+/// The transitions between the phases of a rebalance.
+impl<T> Group<T> {
+    /// Replies to all members that wait.
+    fn reply_to_all(&mut self, now: Instant, reply: impl Fn(&Group<T>, &str) -> Reply) {
+        let waiting = self.members.iter_mut().filter_map(|(id, member)| {
+            let request = member.waiting.take()?;
+            member.renew_session(now);
+            Some((id.clone(), request))
+        });
+        for (id, request) in Vec::from_iter(waiting) {
+            let reply = reply(self, &id);
+            debug_assert!(
+                self.unstored.is_some() || matches!(reply, Reply::Rejected(_)),
+                "a restart would forget a generation or an assignment that members act on"
+            );
+            self.replies.push((request, reply));
+        }
+    }
+
+    fn rebalance_deadline(&self, now: Instant) -> Instant {
+        now + self
+            .members
+            .values()
+            .map(|member| member.metadata.rebalance_timeout)
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Starts a rebalance by entering `PreparingRebalance`, unless the group is in that phase already.
+    fn rebalance(&mut self, now: Instant) {
+        if !matches!(self.phase, Phase::PreparingRebalance(_)) {
+            self.reply_to_all(now, |_, _| Reply::Rejected(code::REBALANCE_IN_PROGRESS));
+            self.phase = Phase::PreparingRebalance(self.rebalance_deadline(now));
+        }
+    }
+
+    /// Begins the next generation, if all members have joined.
+    fn finish_joining(&mut self, now: Instant) {
+        let has_joined =
+            |member: &Member<T>| member.waiting.is_some() && self.pending_members.is_empty();
+        let have_joined = self.members.values().all(has_joined);
+        if matches!(self.phase, Phase::PreparingRebalance(_)) && have_joined {
+            self.begin_generation(now);
+        }
+    }
+
+    /// Ends `PreparingRebalance`, and begins the next generation. Static members that haven't rejoined get partitions
+    /// too, but the leader has to be a member that has rejoined. If no member has, the phase is extended.
+    fn begin_generation(&mut self, now: Instant) {
+        let joined = self.members.iter().filter(|(_, member)| member.waiting.is_some());
+        let leader = joined.map(|(id, _)| id).min_by_key(|id| **id != self.leader).cloned();
+        if leader.is_none() && !self.members.is_empty() {
+            self.phase = Phase::PreparingRebalance(self.rebalance_deadline(now));
+            return;
+        }
+        self.generation = self.generation.checked_add(1).unwrap_or(1);
+        let Some(leader) = leader else {
+            self.phase = Phase::Stable;
+            self.unstored = Some(Vec::new());
+            return;
+        };
+        self.leader = leader;
+        self.protocol = self.elect_protocol();
+        self.phase = Phase::CompletingRebalance(self.rebalance_deadline(now));
+        self.unstored = Some(self.encode());
+        self.reply_to_all(now, |group, id| Reply::Joined(group.joined(id)));
+    }
+
+    fn joined(&self, id: &str) -> Joined {
+        let members = self.members.iter().filter(|_| id == self.leader).map(
+            |(id, Member { metadata, .. })| {
+                let subscription =
+                    metadata.subscription(&self.protocol).unwrap_or_default().to_vec();
+                (MemberId { id: id.clone(), instance: metadata.instance.clone() }, subscription)
+            },
+        );
+        let protocol = self.protocol.clone();
+        let leader = self.leader.clone();
+        Joined {
+            generation: self.generation,
+            protocol,
+            leader,
+            members: members.collect(),
+            skips_assignment: false,
+        }
+    }
+
+    fn finish_syncing(&mut self, assignments: Vec<(String, Vec<u8>)>, now: Instant) {
+        let mut assignments = BTreeMap::from_iter(assignments);
+        for (id, member) in &mut self.members {
+            member.assignment = assignments.remove(id).unwrap_or_default();
+        }
+        self.phase = Phase::Stable;
+        self.unstored = Some(self.encode());
+        self.reply_to_all(now, |group, id| Reply::Assigned(group.members[id].assignment.clone()));
+    }
+}
+
+/// Chooses the protocol of a group. For consumers, a protocol is an assignor, such as `range`.
+impl<T> Group<T> {
+    /// Checks that a joining member has the group's protocol type, and a protocol that all other members support.
+    fn check_protocols(
+        &self,
+        id: &str,
+        protocol_type: &str,
+        metadata: &MemberMetadata,
+    ) -> Result<(), ErrorCode> {
+        let others =
+            || self.members.iter().filter(|(other, _)| *other != id).map(|(_, member)| member);
+        let is_shared =
+            |name: &str| others().all(|other| other.metadata.subscription(name).is_some());
+        let is_consistent = !protocol_type.is_empty()
+            && (others().next().is_none() || protocol_type == self.protocol_type)
+            && metadata.protocols.iter().any(|(name, _)| is_shared(name));
+        if is_consistent { Ok(()) } else { Err(code::INCONSISTENT_GROUP_PROTOCOL) }
+    }
+
+    /// Returns the protocol with the most votes. Each member votes for the first of its protocols that all support.
+    fn elect_protocol(&self) -> String {
+        let profiles = || self.members.values().map(|member| &member.metadata);
+        let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
+        for (name, _) in profiles().take(1).flat_map(|first| &first.protocols) {
+            votes.extend(
+                profiles().all(|it| it.subscription(name).is_some()).then_some((&**name, 0)),
+            );
+        }
+        for metadata in profiles() {
+            let choice = metadata.protocols.iter().find(|(name, _)| votes.contains_key(&**name));
+            choice
+                .and_then(|(name, _)| votes.get_mut(&**name))
+                .into_iter()
+                .for_each(|n_votes| *n_votes += 1);
+        }
+        votes
+            .into_iter()
+            .max_by_key(|(_, n_votes)| *n_votes)
+            .map(|(name, _)| name.to_owned())
+            .unwrap_or_default()
+    }
+}
+
+/// The bytes by which a group may grow.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::server::kafka) struct Room {
+    pub(super) for_newcomers: usize,
+    /// The room for existing members: for their assignments, and for subscriptions that have become longer.
+    pub(super) for_members: usize,
+}
+
+impl Room {
+    /// Checks that a member may take `new_bytes`. A newcomer has no `old_bytes`.
+    pub(super) fn check(self, old_bytes: Option<usize>, new_bytes: usize) -> Result<(), ErrorCode> {
+        let max_bytes = old_bytes.map_or(self.for_newcomers, |old| old + self.for_members);
+        if new_bytes <= max_bytes { Ok(()) } else { Err(code::GROUP_MAX_SIZE_REACHED) }
+    }
+
+    /// Uses up room for the sake of a newcomer.
+    pub(super) fn take(&mut self, n_bytes: usize) -> Result<(), ErrorCode> {
+        self.check(None, n_bytes)?;
+        self.for_newcomers -= n_bytes;
+        Ok(())
+    }
+}
+
+/// Decides which requests a group rejects when it reaches its memory limit.
+///
+/// `GROUP_MAX_SIZE_REACHED` is fatal for a Java consumer, so it should hit newcomers and not working members. Existing
+/// members therefore have a higher limit.
+impl<T> Group<T> {
+    /// Checks that the group has room for a join. A static member that was restarted counts as an existing member.
+    pub(in crate::server::kafka) fn admit(
+        &mut self,
+        joiner: &Joiner,
+        room: Room,
+        now: Instant,
+    ) -> Result<(), ErrorCode> {
+        let instance = joiner.metadata.instance.as_deref().filter(|_| joiner.is_new);
+        let id = instance.and_then(|instance| self.id_of(instance)).unwrap_or(&joiner.id);
+        let max_bytes = match self.members.get(id) {
+            Some(member) => member.metadata.memory_bytes() + room.for_members,
+            None if joiner.is_new || self.pending_members.contains_key(id) => room.for_newcomers,
+            // The id is unknown, so `join` will reject the request with `UNKNOWN_MEMBER_ID`.
+            None => return Ok(()),
+        };
+        if joiner.metadata.memory_bytes() <= max_bytes {
+            return Ok(());
+        }
+        // A rebalance waits for every client that was given an id, so the rejected client's id has to be withdrawn.
+        if self.pending_members.remove(&joiner.id).is_some() {
+            self.finish_joining(now);
+        }
+        Err(code::GROUP_MAX_SIZE_REACHED)
+    }
+
+    /// Checks that the group has room for the assignments in a SyncGroup request. Only those from the group's leader
+    /// are kept, and they replace the old ones.
+    pub(in crate::server::kafka) fn check_assignments(
+        &self,
+        member: &MemberId,
+        assignments: &[(String, Vec<u8>)],
+        room: Room,
+    ) -> Result<(), ErrorCode> {
+        if member.id != self.leader || !matches!(self.phase, Phase::CompletingRebalance(_)) {
+            return Ok(());
+        }
+        let old_bytes: usize = self.members.values().map(|member| member.assignment.len()).sum();
+        let new_bytes: usize = assignments.iter().map(|(_, bytes)| bytes.len()).sum();
+        if new_bytes > old_bytes + room.for_members {
+            return Err(code::GROUP_MAX_SIZE_REACHED);
+        }
+        Ok(())
+    }
+}
+
+/// Encodes and decodes a group as the catalog stores it, with Kafka's field encoding.
+/// `docs/internals/format-catalog.md` specifies it.
+impl<T> Group<T> {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut out = Writer::bare();
+        let is_stable = self.phase == Phase::Stable;
+        out.i8(if is_stable { StoredGroup::STABLE } else { StoredGroup::REBALANCING });
+        out.i32(self.generation);
+        out.string(&self.protocol_type).string(&self.protocol).string(&self.leader);
+        out.array(&self.members, |out, (id, Member { metadata, assignment, .. })| {
+            metadata.encode(out.string(id)).bytes(assignment)
+        });
+        out.bytes
+    }
+
+    /// Restores a stored group. All its members begin a new session, and an unfinished rebalance starts again.
+    pub(super) fn decode(bytes: &[u8], now: Instant) -> Option<Group<T>> {
+        let stored = StoredGroup::decode(bytes)?;
+        let members = stored.members.iter().map(|member| {
+            let metadata = MemberMetadata::of(member);
+            let assignment = member.assignment.to_vec();
+            (member.id.to_owned(), Member { assignment, ..Member::new(metadata, now) })
+        });
+        let mut group = Group {
+            protocol_type: stored.protocol_type.to_owned(),
+            protocol: stored.protocol.to_owned(),
+            leader: stored.leader.to_owned(),
+            members: members.collect(),
+            ..Group::after(stored.generation)
+        };
+        if stored.is_rebalancing {
+            group.rebalance(now);
+        }
+        Some(group)
     }
 }
 

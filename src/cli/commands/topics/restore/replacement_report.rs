@@ -5,7 +5,6 @@ use std::io::{self, Write};
 
 use serde_json::{Value, json};
 
-use super::groups::name_groups;
 use super::report::{Report, describe_topic, print_settings};
 use super::schema_imports;
 use crate::backup::restore::{MissingSchema, Replacement, Topic};
@@ -14,9 +13,9 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
 use crate::decoding::DEFAULT_TOPIC;
 use crate::log::copies::restore::source::SourceLog;
-use crate::log::{GroupSummary, LogEntry, Offset};
+use crate::log::{Cursor, GroupSummary, LogEntry, Offset};
 use crate::text::printable::printable;
-use crate::text::words::{counted, named, offset_range};
+use crate::text::words::{counted, named, named_up_to, offset_range};
 
 /// Prints what became of the topics, or what would.
 pub(super) fn print(
@@ -250,4 +249,24 @@ fn print_cursors(
         writeln!(out, "{kind} {} in {}: {}", printable(name), topic.name, places.join(", "))?;
     }
     Ok(())
+}
+
+// Names the groups of a restored topic that may skip records.
+
+/// Names the groups that have yet to read some of the backup's records, for a restore that exceeds the retention. Each
+/// log comes with the offset at which those records end.
+pub(super) fn warn_of_retention<'a>(logs: impl Iterator<Item = (&'a LogEntry, Offset)>) {
+    let behind = logs.flat_map(|(log, end)| log.cursors().filter(move |it| it.offset < end));
+    if let Some(groups) = name_groups(behind) {
+        tracing::warn!(
+            "{groups}: retention may soon remove the records at the restored offsets. A consumer then skips to the \
+             end, unless it has auto.offset.reset=earliest"
+        );
+    }
+}
+
+/// Names all groups that these cursors belong to. `None` if there is none.
+fn name_groups<'a>(cursors: impl Iterator<Item = &'a Cursor>) -> Option<String> {
+    let groups = BTreeSet::from_iter(cursors.filter(|it| it.is_group).map(|it| it.name.as_str()));
+    named_up_to("group", &Vec::from_iter(groups), usize::MAX)
 }

@@ -190,3 +190,18 @@ fn a_key_that_was_stored_again_is_remembered_like_a_producer() {
     }
     assert!(keys.keys.memory_bytes() <= 8 * 40);
 }
+
+#[test]
+fn the_newest_keys_are_found_while_their_numbers_wrap_around() {
+    let id = |number: u64| u128::from(number).to_be_bytes();
+    let mut ring = KeyRing { first_number: u32::MAX - 50, ..KeyRing::default() };
+    for newest in 0..200_u64 {
+        let oldest = newest.saturating_sub(15);
+        ring.pop_before(Offset(oldest));
+        ring.push(id(newest), Content::default(), Offset(newest));
+        for number in 0..200 {
+            let expected = (oldest..=newest).contains(&number).then_some(Offset(number));
+            assert_eq!(ring.get(&id(number)).map(|batch| batch.first_offset), expected);
+        }
+    }
+}
