@@ -6,12 +6,13 @@
 
 use std::collections::BTreeSet;
 
-use super::admission::{Action, Caller, Need};
+use super::admission::{Action, Need};
 use crate::log::{
     CursorStatus, CursorUpdate, Expected, GroupReset, LogId, LogName, LogSettings, LogSummary,
     Offset, ResetOptions, SettingsChange, TopicAction, TopicChange, TopicSummary,
 };
 use crate::security::AccessError;
+use crate::server::caller::Caller;
 use crate::service::audit::{Actor, Event};
 use crate::service::{LogRegistry, ServiceError};
 

@@ -20,6 +20,7 @@
 
 mod addresses;
 mod admission;
+mod caller;
 mod changes;
 mod config;
 mod connection;

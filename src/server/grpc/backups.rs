@@ -19,7 +19,8 @@ use crate::log::{
     Baselines, Catalog, CursorStatus, FrameForm, Frames, LogEntry, LogId, LogName, LogSummary,
     Offset, StoredFeature, TransactionOutcome,
 };
-use crate::server::admission::{Action, Caller, Need};
+use crate::server::admission::{Action, Need};
+use crate::server::caller::Caller;
 use crate::service::LogHandle;
 use crate::wire::status::details;
 use crate::wire::v1;

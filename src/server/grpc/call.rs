@@ -35,9 +35,8 @@ use super::rejections::AppendCall;
 use super::response_memory::ResponseMemory;
 use super::status::{of_denial, status, too_many_logins, with_code};
 use crate::error::StableCode;
-use crate::server::admission::{
-    Access, Admission, Caller, Certificate, Denial, Need, Remote, subject_of,
-};
+use crate::server::admission::{Access, Admission, Certificate, Denial, Need, Remote};
+use crate::server::caller::{Caller, subject_of};
 use crate::server::limits::response_budget::{OverflowLimit, ResponseBudget};
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::LogRegistry;

@@ -11,7 +11,7 @@ use tonic_types::StatusExt;
 
 use super::status::record_number;
 use crate::error::StableCode;
-use crate::server::admission::subject_of;
+use crate::server::caller::subject_of;
 use crate::server::rejection_log::{ClientAddress, Rejection, RejectionLog};
 
 /// A call that appends.

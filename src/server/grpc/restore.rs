@@ -2,12 +2,12 @@
 
 use tonic::{Request, Status};
 
-use super::status::of_denial;
-use super::status::status;
+use super::status::{of_denial, status};
 use super::target;
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{CatalogError, Cursor, LogEntry, LogError};
-use crate::server::admission::{Action, Admission, Caller, Need};
+use crate::server::admission::{Action, Admission, Need};
+use crate::server::caller::Caller;
 use crate::service::Logs;
 use crate::service::audit::Event;
 use crate::service::vitals::Producers;

@@ -3,12 +3,11 @@
 use hyper::header::{HeaderName, HeaderValue};
 use tonic::{Request, Status};
 
-use super::status::of_denial;
-use super::status::status;
-use super::status::with_code;
+use super::status::{of_denial, status, with_code};
 use crate::error::StableCode;
 use crate::log::{LogError, LogId, LogName, ProducerError};
-use crate::server::admission::{Admission, Caller, Need};
+use crate::server::admission::{Admission, Need};
+use crate::server::caller::Caller;
 use crate::server::changes::Changes;
 use crate::server::rejection_log::ClientAddress;
 use crate::service::audit::Actor;

@@ -3,11 +3,11 @@
 use tokio::task::spawn_blocking;
 use tonic::{Request, Status};
 
-use super::status::of_denial;
-use super::status::status;
+use super::status::{of_denial, status};
 use super::target;
 use crate::log::Catalog;
-use crate::server::admission::{Action, Caller, Need};
+use crate::server::admission::{Action, Need};
+use crate::server::caller::Caller;
 use crate::service::audit::Event;
 use crate::service::{LogRegistry, Logs, ServiceError};
 use crate::text::transaction_summary::TransactionSummary;

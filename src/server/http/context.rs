@@ -12,7 +12,7 @@ use super::app::App;
 use super::query::{LOG_ID, NAMED_PREFIX};
 use super::request_error::RequestError;
 use crate::log::{LogId, LogName};
-use crate::server::admission::Caller;
+use crate::server::caller::Caller;
 use crate::server::changes::Changes;
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;

@@ -6,7 +6,7 @@ use super::problem::Problem;
 use super::query::number;
 use super::request_error::RequestError;
 use crate::log::LogError;
-use crate::server::admission::Caller;
+use crate::server::caller::Caller;
 use crate::service::{Offset, Producer, ServiceError};
 
 const KEY: &str = "idempotency-key";

@@ -20,7 +20,8 @@ use super::{health, welcome};
 use crate::log::LogName;
 use crate::registry::{self, ApiError, Permissions, ROUTES, Route, SchemaRegistry};
 use crate::security::AccessError;
-use crate::server::admission::{Caller, Need};
+use crate::server::admission::Need;
+use crate::server::caller::Caller;
 use crate::server::rejection_log::Rejection;
 
 const MEDIA_TYPE: HeaderValue = HeaderValue::from_static("application/vnd.schemaregistry.v1+json");

@@ -11,7 +11,8 @@ use super::security::SecurityProtocol;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::syntax::scram::OTHER_IDENTITY;
 use crate::security::{self, AccessError, LoginError, ScramExchange, Session, bearer_token};
-use crate::server::admission::{Admission, Caller, Denial, Remote};
+use crate::server::admission::{Admission, Denial, Remote};
+use crate::server::caller::Caller;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::writer::Writer;
 

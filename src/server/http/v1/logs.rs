@@ -13,7 +13,7 @@ use super::super::query::{Query, positive};
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::{LogName, LogSummary, SettingsChange};
-use crate::server::admission::Caller;
+use crate::server::caller::Caller;
 use crate::text::catalog_json::ListedLog;
 use crate::text::settings_json::Settings;
 

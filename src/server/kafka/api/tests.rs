@@ -16,7 +16,7 @@ use crate::log::{
     ProducerEpoch, TopicAction, TopicChange, TransactionChange,
 };
 use crate::server::ServerConfig;
-use crate::server::admission::Caller;
+use crate::server::caller::Caller;
 use crate::server::kafka::broker::{Broker, Endpoint, TopicDefaults};
 use crate::server::kafka::call::{Call, Client};
 use crate::server::kafka::connection::DecodedRequest;
