@@ -6,9 +6,11 @@
 //!
 //! Invariants
 //! - Readers take no lock, and only see values that were built without an error.
-//! - Files that can't be used change nothing. They are logged once, not at each poll, and so is their recovery.
+//! - Files that can't be used change nothing, except as [`FileSource::build_remainder`] says. They are logged once, not
+//!   at each poll, and so is their recovery.
 
 use std::fmt::Display;
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +30,12 @@ pub(super) trait FileSource: Send + Sync + 'static {
     fn name(&self) -> &'static str;
     fn read(&self) -> Result<Self::Contents, Self::Error>;
     fn build(&self, contents: &Self::Contents) -> Result<Self::Value, Self::Error>;
+
+    /// The value that remains if `build` has rejected the contents because something was removed from them. It is used
+    /// only if the next poll finds the same contents, since a file is also empty while it is being written.
+    fn build_remainder(&self, _contents: &Self::Contents) -> Option<Self::Value> {
+        None
+    }
 }
 
 /// The result of reloading keys or an ACL.
@@ -74,8 +82,8 @@ pub(super) struct LiveValue<S: FileSource> {
 }
 
 struct History<C> {
-    /// The contents that the current value was built from.
-    loaded: C,
+    /// The contents that the current value was built from, unless it is a remainder.
+    loaded: Option<C>,
     /// The outcome of the last poll, if the files couldn't be used.
     rejected: Option<BadContents<C>>,
 }
@@ -84,13 +92,15 @@ struct BadContents<C> {
     /// `None` if the files couldn't be read.
     contents: Option<C>,
     reason: String,
+    /// Whether a second poll has found the same contents.
+    is_confirmed: bool,
 }
 
 impl<S: FileSource> LiveValue<S> {
     pub(super) fn load(source: S) -> Result<LiveValue<S>, S::Error> {
         let loaded = source.read()?;
         let value = ArcSwap::from_pointee(source.build(&loaded)?);
-        let history = Mutex::new(History { loaded, rejected: None });
+        let history = Mutex::new(History { loaded: Some(loaded), rejected: None });
         Ok(LiveValue { source, value, rejection: ArcSwapOption::empty(), history })
     }
 
@@ -123,20 +133,29 @@ impl<S: FileSource> LiveValue<S> {
             Ok(contents) => contents,
             Err(error) => return history.reject(name, None, error.to_string()),
         };
-        if contents == history.loaded {
+        if history.loaded.as_ref() == Some(&contents) {
             if history.rejected.take().is_none() {
                 return Comparison::Unchanged;
             }
             tracing::info!("{name}: the files are valid again, and unchanged");
             return Comparison::Restored;
         }
-        if let Some(reason) = history.rejection_reason(&contents) {
-            return Comparison::Rejected(reason.to_owned());
+        if let Some(rejected) = &mut history.rejected
+            && rejected.contents.as_ref() == Some(&contents)
+        {
+            if !mem::replace(&mut rejected.is_confirmed, true)
+                && let Some(value) = self.source.build_remainder(&contents)
+            {
+                self.value.store(Arc::new(value));
+                history.loaded = None;
+                tracing::warn!("{name}: those of missing and empty files no longer count");
+            }
+            return Comparison::Rejected(rejected.reason.clone());
         }
         match self.source.build(&contents) {
             Ok(value) => {
                 self.value.store(Arc::new(value));
-                *history = History { loaded: contents, rejected: None };
+                *history = History { loaded: Some(contents), rejected: None };
                 tracing::info!("{name}: reloaded the changed files");
                 Comparison::Replaced
             }
@@ -145,18 +164,12 @@ impl<S: FileSource> LiveValue<S> {
     }
 }
 
-impl<C: PartialEq> History<C> {
-    /// The reason why these contents were rejected at the last poll, if they were.
-    fn rejection_reason(&self, contents: &C) -> Option<&str> {
-        let rejected = self.rejected.as_ref()?;
-        (rejected.contents.as_ref() == Some(contents)).then_some(&rejected.reason)
-    }
-
+impl<C> History<C> {
     fn reject(&mut self, name: &str, contents: Option<C>, reason: String) -> Comparison {
         if self.rejected.as_ref().is_none_or(|rejected| rejected.reason != reason) {
             tracing::warn!("{name}: {reason}; keeping the previous version");
         }
-        self.rejected = Some(BadContents { contents, reason: reason.clone() });
+        self.rejected = Some(BadContents { contents, reason: reason.clone(), is_confirmed: false });
         Comparison::Rejected(reason)
     }
 }

@@ -32,6 +32,12 @@ impl KeyFile {
         self.contents.expose()
     }
 
+    /// Whether the file is blank, or a JWKS file with an empty list.
+    pub(super) fn is_empty(&self) -> bool {
+        self.bytes().trim_ascii().is_empty()
+            || Jwks::parse(self.bytes()).is_ok_and(|set| set.is_empty())
+    }
+
     /// An error if others can access the file, so that it must not hold a secret.
     pub(super) fn check_access(&self) -> Result<(), FileError> {
         exposure(&self.path, self.access).map_or(Ok(()), Err)

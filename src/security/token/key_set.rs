@@ -1,12 +1,16 @@
 //! The set of keys that verify tokens, and the choice of those that may have signed a given token.
 
+use std::io::ErrorKind::NotFound;
 use std::path::PathBuf;
 use std::sync::Arc;
+
+use rustix::io::Errno;
 
 use super::algorithm::Algorithm;
 use super::error::{KeyError, TokenError};
 use super::key_file::KeyFile;
 use super::public_key::VerificationKey;
+use crate::security::file::FileError;
 use crate::security::reload::{FileSource, LiveValue};
 
 /// The most keys that are tried for a token without a key id. Trying takes time, and anybody can send a token.
@@ -16,7 +20,8 @@ const MAX_TRIED: usize = 16;
 pub(super) struct KeyFiles(pub(super) Vec<PathBuf>);
 
 impl FileSource for KeyFiles {
-    type Contents = Vec<KeyFile>;
+    /// `None` stands for a file that doesn't exist.
+    type Contents = Vec<Option<KeyFile>>;
     type Value = Vec<VerificationKey>;
     type Error = KeyError;
 
@@ -24,16 +29,29 @@ impl FileSource for KeyFiles {
         "token keys"
     }
 
-    fn read(&self) -> Result<Vec<KeyFile>, KeyError> {
-        self.0.iter().map(|path| KeyFile::read(path).map_err(KeyError::from)).collect()
+    fn read(&self) -> Result<Self::Contents, KeyError> {
+        let read = |path: &PathBuf| match KeyFile::read(path) {
+            Err(FileError::Unreadable { cause, .. }) if cause.kind() == NotFound => Ok(None),
+            file => Ok(Some(file?)),
+        };
+        self.0.iter().map(read).collect()
     }
 
-    fn build(&self, files: &Vec<KeyFile>) -> Result<Vec<VerificationKey>, KeyError> {
+    fn build(&self, files: &Self::Contents) -> Result<Vec<VerificationKey>, KeyError> {
         let mut keys = Vec::new();
-        for file in files {
-            keys.append(&mut file.verification_keys()?);
+        for (path, file) in self.0.iter().zip(files) {
+            let missing =
+                || FileError::Unreadable { path: path.clone(), cause: Errno::NOENT.into() };
+            keys.append(&mut file.as_ref().ok_or_else(missing)?.verification_keys()?);
         }
         Ok(keys)
+    }
+
+    /// To delete or empty a file is the only way to remove its last key, so the key must not stay in force.
+    fn build_remainder(&self, files: &Self::Contents) -> Option<Vec<VerificationKey>> {
+        let filled = files.iter().flatten().filter(|file| !file.is_empty());
+        let keys: Result<Vec<_>, _> = filled.map(KeyFile::verification_keys).collect();
+        Some(keys.ok()?.into_iter().flatten().collect())
     }
 }
 

@@ -192,6 +192,32 @@ fn a_secret_that_kubernetes_swaps_is_noticed() {
 }
 
 #[test]
+fn the_only_key_of_a_file_is_removed_by_emptying_or_deleting_the_file() {
+    for emptied in [Some(""), Some("\r\n"), Some("{\"keys\": []}"), None] {
+        let dir = TestDir::new();
+        let secret = dir.private("secret", SECRET);
+        let other = dir.ed25519("other");
+        let verifier = verifier(&[&secret, &other.public]);
+        let token = token_of(&secret, "root");
+        match emptied {
+            Some(text) => drop(dir.private("secret", text)),
+            None => fs::remove_file(&secret).expect("removed"),
+        }
+
+        // At the first poll, somebody may still be writing the file.
+        assert!(matches!(verifier.reload_if_changed(), Reload::Refused(_)));
+        assert_eq!(check(&verifier, &token).as_deref(), Ok("root"), "{emptied:?}");
+        assert!(matches!(verifier.reload_if_changed(), Reload::Refused(_)));
+        assert_eq!(check(&verifier, &token), Err(TokenError::WrongAlgorithm), "{emptied:?}");
+        assert_eq!(check(&verifier, &token_of(&other.private, "root")).as_deref(), Ok("root"));
+
+        dir.private("secret", SECRET);
+        assert_eq!(verifier.reload_if_changed(), Reload::Reloaded);
+        assert_eq!(check(&verifier, &token).as_deref(), Ok("root"), "{emptied:?}");
+    }
+}
+
+#[test]
 fn a_key_file_that_turns_bad_changes_nothing() {
     let dir = TestDir::new();
     let secret = dir.private("secret", SECRET);
