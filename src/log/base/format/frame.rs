@@ -13,6 +13,7 @@ mod head;
 mod layout;
 mod message_frame;
 mod run;
+mod successors;
 mod tail;
 
 pub(in crate::log) use decode::{
@@ -31,6 +32,7 @@ pub(in crate::log) use layout::{
 };
 pub(in crate::log) use message_frame::{begin_message, end_message};
 pub(in crate::log) use run::verify_run;
+pub(in crate::log) use successors::Successors;
 pub(in crate::log) use tail::TransactionHint;
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 use std::mem;
 
 use super::{FrameCursor, RecordPosition, first_frame};
-use crate::log::base::format::frame;
+use crate::log::base::format::frame::{self, Successors};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{Offset, Position};
 use crate::log::frames::selection::{Selector, Sieve};
@@ -24,13 +24,15 @@ impl FrameCursor {
     /// Offers `take` the selected records of the next run, until it returns `false`, and moves past all records before
     /// that one. Returns the last of those. The run ends before the first frame that `admits` rejects undecoded.
     ///
+    /// `take` also learns whether the record is a [successor](Successors) of the one before it.
+    ///
     /// Damage only ends the run. So do tombstones and stored batches, which have no value.
     #[inline(always)]
     pub(in crate::log) fn take_run(
         &mut self,
         RunRequest { until, end, selector }: RunRequest<'_>,
         admits: impl Fn(&[u8]) -> bool,
-        mut take: impl FnMut(&RecordRef<'_>) -> bool,
+        mut take: impl FnMut(&RecordRef<'_>, bool) -> bool,
     ) -> Option<RecordRef<'_>> {
         // Frames of the Go original have no checksum, and need the further checks of `next`.
         if !self.checksummed || self.current_batch().is_some() || self.expected >= until {
@@ -42,8 +44,9 @@ impl FrameCursor {
         let frames = &frames[..end.saturating_sub(first).min(frames.len() as u64) as usize];
         let mut sieve = Sieve::new(selector);
         let mut last = 0..0;
+        let mut last_time = None;
 
-        while expected < until
+        'run: while expected < until
             && let Some(bytes) = first_frame(&frames[last.end..])
             && frame::has_value(bytes)
             && admits(bytes)
@@ -55,11 +58,29 @@ impl FrameCursor {
             let place = last.end..last.end + bytes.len();
             record.segment = segment;
             record.position = Position(first + place.start as u64);
-            if sieve.selects(&record, frames, place.clone()) && !take(&record) {
+            if sieve.selects(&record, frames, place.clone()) && !take(&record, false) {
                 break;
             }
             expected = expected.next();
             last = place;
+
+            // Records with times of their own would only pay for the attempt.
+            if mem::replace(&mut last_time, record.timestamp_us) != record.timestamp_us {
+                continue;
+            }
+            let Some(mut successors) = Successors::of(bytes, &record) else { continue };
+            while expected < until
+                && let Some(bytes) = first_frame(&frames[last.end..])
+                && successors.advance(bytes, &mut record)
+            {
+                let place = last.end..last.end + bytes.len();
+                record.position = Position(first + place.start as u64);
+                if sieve.selects(&record, frames, place.clone()) && !take(&record, true) {
+                    break 'run;
+                }
+                expected = expected.next();
+                last = place;
+            }
         }
 
         if last.is_empty() {

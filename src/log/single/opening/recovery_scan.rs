@@ -22,6 +22,13 @@ use crate::log::segment::{SegmentExtent, corruption};
 pub(in crate::log) trait IntactVisitor {
     fn record(&mut self, record: &RecordRef<'_>);
 
+    /// A record that differs from the one before it only in its value, and in an offset and an `unsynced` that are
+    /// higher by one.
+    #[inline(always)]
+    fn successor(&mut self, record: &RecordRef<'_>) {
+        self.record(record);
+    }
+
     /// The records between the first and the last one of an uncompressed batch, whose frame is at `position`. The scan
     /// doesn't build them, because only their index entries are left to check: they have the Raft entry and the
     /// transaction of the first record, and their timestamps never decrease.
@@ -79,14 +86,19 @@ impl IntactRecords {
     #[inline(always)]
     fn note(&mut self, record: &RecordRef<'_>) {
         let RecordRef { offset, position, .. } = *record;
-        if let Some(relative) = offset.relative_to(record.segment) {
-            self.sparse.note(Entry { relative, position });
-        }
+        self.note_successor(record);
         let last = LastRecord::of(record);
         if last.has_more && !self.last.has_more {
             self.batch = BatchStart { at: RecordPosition { offset, position }, before: self.last };
         }
         self.last = last;
+    }
+
+    #[inline(always)]
+    fn note_successor(&mut self, record: &RecordRef<'_>) {
+        if let Some(relative) = record.offset.relative_to(record.segment) {
+            self.sparse.note(Entry { relative, position: record.position });
+        }
         self.unsynced = record.unsynced;
     }
 }
@@ -229,9 +241,14 @@ impl RecoveryScan {
             request,
             |_| true,
             #[inline(always)]
-            |record| {
-                visitor.record(record);
-                self.intact.note(record);
+            |record, is_successor| {
+                if is_successor {
+                    visitor.successor(record);
+                    self.intact.note_successor(record);
+                } else {
+                    visitor.record(record);
+                    self.intact.note(record);
+                }
                 self.intact.lengths.note(record.frame_bytes);
                 true
             },

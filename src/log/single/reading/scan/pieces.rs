@@ -144,7 +144,7 @@ impl Piece {
             RunRequest { until: to.offset, end: to.position.0, selector: Some(&*selector) };
         // Only the scan knows which transactions it shows.
         let admits = |frame: &[u8]| TransactionHint::of(frame) == TransactionHint::NONE;
-        let searched = self.cursor.take_run(request, admits, |record| {
+        let searched = self.cursor.take_run(request, admits, |record, _| {
             found.push(RecordPosition { offset: record.offset, position: record.position });
             true
         });

@@ -270,7 +270,7 @@ impl Scan {
         &mut self,
         to: Offset,
         selector: Option<&dyn Selector>,
-        take: impl FnMut(&RecordRef<'_>) -> bool,
+        mut take: impl FnMut(&RecordRef<'_>) -> bool,
     ) -> u64 {
         let Some(current) = &mut self.current else { return 0 };
         if self.at != current.cursor.expected() || self.view.n_truncations() != self.n_truncations {
@@ -285,7 +285,12 @@ impl Scan {
         } else {
             let start = current.cursor.position();
             let admits = |frame: &[u8]| self.isolation.passes_at_a_glance(frame);
-            let last = current.cursor.take_run(request, admits, take);
+            let last = current.cursor.take_run(
+                request,
+                admits,
+                #[inline(always)]
+                |record, _| take(record),
+            );
             if let Some(last) = last.filter(|_| self.view.is_reopened) {
                 self.last = Some(Fingerprint::of(&last));
             }
