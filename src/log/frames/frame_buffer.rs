@@ -6,13 +6,14 @@ use crate::log::base::format::pack::split_frame;
 use crate::log::base::format::record::{NewRecord, RecordRef};
 
 /// The buffer is zeroed in steps of this size, so that a few records don't pay for all of its capacity.
-const STEP_BYTES: usize = 16 << 10;
+const STEP_BYTES: usize = 4 << 10;
 
-/// Takes the records of a scan, within limits. Their frames name no batch, producer or transaction.
+/// Takes the records of a scan, within limits. It copies frames that are stored in a row, and encodes all others.
 #[derive(Debug)]
 pub(crate) struct FrameBuffer {
-    /// The frames, followed by zeros.
+    /// The frames, and perhaps zeros after them.
     bytes: Vec<u8>,
+    /// The length of the frames, with those that are admitted and yet to be copied.
     n_bytes: usize,
     max_records: usize,
     max_bytes: usize,
@@ -42,6 +43,23 @@ impl FrameBuffer {
     pub(crate) fn first_record(frames: &[u8]) -> Option<RecordRef<'_>> {
         frame::decode_with(split_frame(frames).ok()?.0, true).ok()
     }
+
+    /// Counts a record if its frame, of at most `frame_bytes`, is within the limits.
+    #[inline(always)]
+    fn count(&mut self, record: &RecordRef<'_>, frame_bytes: usize) -> bool {
+        let is_full =
+            self.n_records >= self.max_records || self.n_bytes + frame_bytes > self.max_bytes;
+        if is_full && self.n_records > 0 {
+            return false;
+        }
+        self.n_records += 1;
+        self.content_bytes += record.value.len() + record.key.map_or(0, <[u8]>::len);
+        if !record.headers.is_empty() {
+            let sizes = record.headers.iter().map(|(name, value)| name.len() + value.len());
+            self.content_bytes += sizes.sum::<usize>();
+        }
+        true
+    }
 }
 
 impl Visitor for FrameBuffer {
@@ -52,10 +70,11 @@ impl Visitor for FrameBuffer {
         let headers = record.headers.as_listed();
         let listed = NewRecord { value, key, headers, timestamp_us, record_type };
         let max_bytes = listed.content_bytes() + frame::MAX_OVERHEAD_BYTES;
-        let end = self.n_bytes + max_bytes as usize + record.headers.as_encoded().len();
-        if self.n_records > 0 && (self.n_records >= self.max_records || end > self.max_bytes) {
+        let max_bytes = max_bytes as usize + record.headers.as_encoded().len();
+        if !self.count(record, max_bytes) {
             return false;
         }
+        let end = self.n_bytes + max_bytes;
         if end > self.bytes.len() {
             self.bytes.resize(end + STEP_BYTES, 0);
         }
@@ -67,20 +86,32 @@ impl Visitor for FrameBuffer {
         } else {
             frame::encode_into(out, &listed, &stamp)
         };
-
-        self.n_records += 1;
-        self.content_bytes += value.len() + key.map_or(0, <[u8]>::len);
-        if !record.headers.is_empty() {
-            let sizes = record.headers.iter().map(|(name, value)| name.len() + value.len());
-            self.content_bytes += sizes.sum::<usize>();
-        }
         true
+    }
+
+    fn copies_frames(&self) -> bool {
+        true
+    }
+
+    #[inline(always)]
+    fn admit(&mut self, record: &RecordRef<'_>) -> bool {
+        let is_admitted = self.count(record, record.frame_bytes as usize);
+        if is_admitted {
+            self.n_bytes += record.frame_bytes as usize;
+        }
+        is_admitted
+    }
+
+    fn take_frames(&mut self, frames: &[u8]) {
+        self.bytes.truncate(self.n_bytes - frames.len());
+        self.bytes.extend_from_slice(frames);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::log::frames::selection::EveryRecord;
     use crate::log::{Append, Header, Log, LogConfig, NewRecord, Offset};
 
     #[test]
@@ -89,15 +120,17 @@ mod tests {
         let log = Log::open(dir.path(), LogConfig::default()).unwrap();
         let headers = [Header::new("name", "value")];
         let keyed = NewRecord { headers: &headers, ..NewRecord::new(b"first").with_key(b"") };
-        log.append(&Append::new(&[keyed, NewRecord::new(b""), NewRecord::new(&[7; 40_000])]))
-            .unwrap();
+        // A record without a value ends a run, so copied and encoded frames alternate.
+        let [short, empty, long] = [&b"short"[..], b"", &[7; 40_000]].map(NewRecord::new);
+        log.append(&Append::new(&[keyed, short, keyed, empty, short, long])).unwrap();
 
         for (max_records, max_bytes, n_taken) in
-            [(9, 1 << 20, 3), (2, 1 << 20, 2), (9, 1000, 2), (9, 1, 1)]
+            [(9, 1 << 20, 6), (2, 1 << 20, 2), (9, 1000, 5), (9, 1, 1)]
         {
             let mut buffer = FrameBuffer::new(max_records, max_bytes);
             let mut scan = log.scan(Offset(0)).unwrap();
-            while scan.next_record().is_some_and(|record| buffer.take(&record.unwrap())) {}
+            scan.visit(Offset(6), None::<&EveryRecord>, &mut buffer).unwrap();
+            assert_eq!(scan.position(), Offset(n_taken));
 
             let frames = buffer.into_frames();
             let mut rest = &frames[..];

@@ -48,6 +48,19 @@ pub(crate) trait Visitor {
         true
     }
 
+    /// Whether the visitor wants the stored frames of whole runs, where there is no selector.
+    fn copies_frames(&self) -> bool {
+        false
+    }
+
+    /// In place of [`Visitor::take`] for a record of such a run. Its frame follows in [`Visitor::take_frames`].
+    fn admit(&mut self, _record: &RecordRef<'_>) -> bool {
+        false
+    }
+
+    /// Takes the frames of the records that were admitted since the last call.
+    fn take_frames(&mut self, _frames: &[u8]) {}
+
     /// How many records from an offset on the visitor would accept from [`Visitor::take_lines`].
     fn max_lines(&self, _from: Offset) -> u64 {
         0
@@ -127,5 +140,24 @@ impl<'a> Sieve<'a> {
         let is_in_record = self.clear_to < place.end;
         self.n_adjacent_hits = if is_in_record { self.n_adjacent_hits + 1 } else { 0 };
         is_in_record
+    }
+}
+
+#[cfg(test)]
+#[derive(Clone)]
+pub(in crate::log) struct EveryRecord;
+
+#[cfg(test)]
+impl Selector for EveryRecord {
+    fn matches(&self, _: &RecordRef<'_>) -> bool {
+        true
+    }
+
+    fn literal_part(&self) -> Option<Part> {
+        None
+    }
+
+    fn find_literal(&self, _: &[u8]) -> Option<usize> {
+        None
     }
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::log::base::format::stored_batch::{BatchSummary, StoredFrame};
-use crate::log::frames::selection::{Part, Selector};
+use crate::log::frames::selection::EveryRecord;
 use crate::log::single::reading::own_times::derive_entry;
 use crate::log::{CommitPolicy, PackOptions, RecordRef, SyncPolicy, VisitEnd};
 
@@ -147,23 +147,6 @@ fn small_uncompressed_batches_give_the_same_records_and_frames_too() {
     assert_eq!(verdict(&twins.disks[0]), Verdict::Sound);
     twins.pack(&PackOptions { compress: true, ..PackOptions::default() });
     twins.compare(random, "in a pack");
-}
-
-#[derive(Clone)]
-struct EveryRecord;
-
-impl Selector for EveryRecord {
-    fn matches(&self, _: &RecordRef<'_>) -> bool {
-        true
-    }
-
-    fn literal_part(&self) -> Option<Part> {
-        None
-    }
-
-    fn find_literal(&self, _: &[u8]) -> Option<usize> {
-        None
-    }
 }
 
 #[test]

@@ -197,16 +197,21 @@ impl Scan {
     ) -> Option<u64> {
         let mut is_stopped = false;
         let mut n_offered: u64 = 0;
+        let copies_frames = visitor.copies_frames() && selector.is_none() && !self.is_in_place();
         let n_bytes = self.take_run(
             to,
             selector,
             #[inline(always)]
             |record| {
                 n_offered += 1;
-                is_stopped = !visitor.take(record);
+                is_stopped =
+                    !if copies_frames { visitor.admit(record) } else { visitor.take(record) };
                 !is_stopped
             },
         );
+        if copies_frames && n_bytes > 0 {
+            visitor.take_frames(self.last_frame(n_bytes));
+        }
         if n_offered >= MANY_RECORDS
             && let Some(current) = &mut self.current
         {
