@@ -14,6 +14,7 @@ use std::iter;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use crate::log::base::format::compression::Effort;
 use crate::log::base::format::frame_source::FrameSource;
 use crate::log::base::format::stored_batch::StoredFrame;
 use crate::log::base::format::{frame, pack::split_frame, record::TYPE_LOST};
@@ -222,9 +223,13 @@ impl Receiver {
             }
         }
 
+        // If nobody has asked for compression, it only has to keep the copy as small as its source.
+        let is_asked_for = self.compresses || frames.is_compressed;
+        let effort = if is_asked_for { Effort::Usual } else { Effort::Low };
+        let layout = PackLayout { effort, ..self.layout };
         let mut pack = match self.pack.take() {
             Some(pack) => pack,
-            None => self.log.begin_pack(compresses, frames.compacted_to, self.layout)?,
+            None => self.log.begin_pack(compresses, frames.compacted_to, layout)?,
         };
         pack.source = self.source;
         // A pack that has taken only some of the frames is dropped.

@@ -15,6 +15,7 @@ impl Catalog {
             omits_count: false,
             has_columns: self.uses(StoredFeature::ColumnBlocks),
             n_halvings: PackLayout::halvings_for(|number| self.has_partition(log, number)),
+            ..PackLayout::default()
         }
     }
 }

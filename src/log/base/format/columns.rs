@@ -14,7 +14,7 @@ mod tests;
 use std::ops::Range;
 
 use super::checksum;
-use super::compression;
+use super::compression::{self, Effort};
 use super::frame::{self, MAX_OVERHEAD_BYTES, MIN_FRAME_BYTES, Stamp};
 use super::pack::{BlockHeader, split_frame};
 use super::protobuf::{Fields, put_varint};
@@ -63,7 +63,7 @@ pub(in crate::log) fn is_ordinary(record: &RecordRef<'_>) -> bool {
 
 /// The data of a block with these verified frames. `None` if columns can't hold them, as when a frame of the Go
 /// original has no timestamp or no checksum.
-pub(in crate::log) fn encode(frames: &[u8]) -> Option<Vec<u8>> {
+pub(in crate::log) fn encode(frames: &[u8], effort: Effort) -> Option<Vec<u8>> {
     let mut values = Vec::with_capacity(frames.len());
     let mut columns: [Vec<u8>; N_COLUMNS] = Default::default();
     let mut rests = Vec::new();
@@ -116,8 +116,8 @@ pub(in crate::log) fn encode(frames: &[u8]) -> Option<Vec<u8>> {
 
     let mut data = vec![u8::from(are_ordinary)];
     data.extend(checksum::of(checksums.as_flattened()).to_le_bytes());
-    Part::write(&mut data, &values)?;
-    Part::write(&mut data, &fields)?;
+    Part::write(&mut data, &values, effort)?;
+    Part::write(&mut data, &fields, effort)?;
     Some(data)
 }
 
@@ -303,8 +303,8 @@ impl Row<'_> {
 
 impl<'a> Part<'a> {
     /// `None` in a build that can't compress.
-    pub(in crate::log) fn write(data: &mut Vec<u8>, content: &[u8]) -> Option<()> {
-        let compressed = compression::compress_block(content)?;
+    pub(in crate::log) fn write(data: &mut Vec<u8>, content: &[u8], effort: Effort) -> Option<()> {
+        let compressed = compression::compress_block(content, effort)?;
         put_varint(data, content.len() as u64);
         data.extend(checksum::of(content).to_le_bytes());
         put_varint(data, compressed.len() as u64);

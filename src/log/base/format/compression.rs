@@ -6,10 +6,8 @@
 #[cfg(all(test, feature = "zstd"))]
 mod tests;
 
-#[cfg(not(feature = "zstd"))]
-pub(in crate::log) use compress as compress_block;
 #[cfg(feature = "zstd")]
-pub(in crate::log) use with_c_library::{compress, compress_block, decode};
+pub(in crate::log) use with_c_library::{compress_block, decode};
 #[cfg(not(feature = "zstd"))]
 pub(in crate::log) use with_ruzstd::decode;
 
@@ -21,6 +19,21 @@ pub(in crate::log) const CAN_COMPRESS: bool = cfg!(feature = "zstd");
 /// What both decoders report for data that is damaged, or that doesn't decode to the expected length.
 const UNDECODABLE: CorruptReason = CorruptReason::Malformed("a block that zstd can't decode");
 
+/// How hard zstd looks for repetitions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Effort {
+    /// For data that somebody waits for.
+    Low = 1,
+    /// The default level of the program `zstd`, and of Kafka's producers, whose batches a block may replace.
+    #[default]
+    Usual = 3,
+}
+
+/// Compresses with low effort. `None` if the result wouldn't be shorter.
+pub(in crate::log) fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
+    compress_block(bytes, Effort::Low).filter(|compressed| compressed.len() < bytes.len())
+}
+
 /// Decodes exactly `n_bytes`.
 pub(in crate::log) fn decompress(data: &[u8], n_bytes: usize) -> Result<Vec<u8>, CorruptReason> {
     let mut out = Vec::with_capacity(n_bytes);
@@ -30,7 +43,7 @@ pub(in crate::log) fn decompress(data: &[u8], n_bytes: usize) -> Result<Vec<u8>,
 
 /// Returns `None`, so that the block is stored raw.
 #[cfg(not(feature = "zstd"))]
-pub(in crate::log) const fn compress(_: &[u8]) -> Option<Vec<u8>> {
+pub(in crate::log) const fn compress_block(_: &[u8], _: Effort) -> Option<Vec<u8>> {
     None
 }
 
@@ -40,30 +53,19 @@ mod with_c_library {
 
     use ::zstd::zstd_safe::{CCtx, DCtx, compress_bound};
 
-    /// The level for data that a client waits for.
-    const FAST_LEVEL: i32 = 1;
-
-    /// The default level of the program `zstd`, and of Kafka's producers, whose batches a block may replace.
-    const BLOCK_LEVEL: i32 = 3;
+    use super::Effort;
 
     thread_local! {
         static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
         static DECOMPRESSOR: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
     }
 
-    /// `None` if the result wouldn't be shorter.
-    pub(in crate::log) fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
-        compress_at(bytes, FAST_LEVEL).filter(|compressed| compressed.len() < bytes.len())
-    }
-
-    /// Takes more time than [`compress`] to find repetitions that lie far apart. The result may be longer than `bytes`.
-    pub(in crate::log) fn compress_block(bytes: &[u8]) -> Option<Vec<u8>> {
-        compress_at(bytes, BLOCK_LEVEL)
-    }
-
-    fn compress_at(bytes: &[u8], level: i32) -> Option<Vec<u8>> {
+    /// The result may be longer than `bytes`.
+    pub(in crate::log) fn compress_block(bytes: &[u8], effort: Effort) -> Option<Vec<u8>> {
         let mut out = Vec::with_capacity(compress_bound(bytes.len()));
-        COMPRESSOR.with_borrow_mut(|context| context.compress(&mut out, bytes, level)).ok()?;
+        COMPRESSOR
+            .with_borrow_mut(|context| context.compress(&mut out, bytes, effort as i32))
+            .ok()?;
         Some(out)
     }
 

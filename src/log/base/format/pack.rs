@@ -362,7 +362,7 @@ fn unexpected(kind: u64) -> DecodeError {
 }
 
 /// Splits the first record's frame off a decoded block.
-#[inline]
+#[inline(always)]
 pub(in crate::log) fn split_frame(frames: &[u8]) -> Result<(&[u8], &[u8]), CorruptReason> {
     let n_bytes = frame::frame_len(*frames.first_chunk().ok_or(MALFORMED_PACK)?)?;
     frames.split_at_checked(n_bytes as usize).ok_or(MALFORMED_PACK)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::Pack;
 use super::block::Block;
 use crate::log::base::format::columns;
-use crate::log::base::format::compression;
+use crate::log::base::format::compression::{self, Effort};
 use crate::log::base::format::pack::{
     BlockHeader, BlockKind, HEAD_BYTES, MAX_DECODED_BYTES, PackHead, Table,
 };
@@ -37,12 +37,13 @@ pub(crate) struct PackLayout {
     pub(crate) has_columns: bool,
     /// How often the size of compressed blocks is halved, because the log's topic has many partitions.
     pub(crate) n_halvings: u32,
+    pub(crate) effort: Effort,
 }
 
 impl PackLayout {
     /// The layout of a new gap, which has no records to count.
     pub(in crate::log) const GAP: PackLayout =
-        PackLayout { omits_count: true, has_columns: false, n_halvings: 0 };
+        PackLayout { omits_count: true, has_columns: false, n_halvings: 0, effort: Effort::Usual };
 
     /// The same layout with the smallest blocks, of which a test needs only a few records to fill several.
     pub(crate) const fn with_small_blocks(self) -> PackLayout {
@@ -282,11 +283,11 @@ impl PackWriter {
             return None;
         }
         if self.layout.has_columns
-            && let Some(data) = columns::encode(&self.frames)
+            && let Some(data) = columns::encode(&self.frames, self.layout.effort)
         {
             return Some((BlockKind::Columns, data));
         }
-        Some((BlockKind::Zstd, compression::compress_block(&self.frames)?))
+        Some((BlockKind::Zstd, compression::compress_block(&self.frames, self.layout.effort)?))
     }
 
     /// The header of the current block.

@@ -83,7 +83,7 @@ fn any_frames_come_back_byte_for_byte() {
     let mut random = fastrand::Rng::with_seed(1);
     for alphabet in [&b"ab"[..], b"ab\n", b"\n", b"\0\x7d\x70\xff"].repeat(25) {
         let frames = Vec::from_iter((0..20).flat_map(|_| any_frame(&mut random, alphabet)));
-        let data = encode(&frames).expect("columns");
+        let data = encode(&frames, Effort::Usual).expect("columns");
         assert!(decode(&header_of(&frames, 20), &data) == Ok(frames));
     }
 }
@@ -92,7 +92,7 @@ fn any_frames_come_back_byte_for_byte() {
 fn a_visit_decodes_only_the_wanted_records() {
     let frames = lines(&["one", "two\nlines", "", "four"]);
     let header = header_of(&frames, 4);
-    let data = encode(&frames).expect("columns");
+    let data = encode(&frames, Effort::Usual).expect("columns");
     let columns = Columns::parse(&header, &data).expect("two parts");
     let values = columns.values().expect("the values");
     let mut found = Vec::new();
@@ -115,7 +115,7 @@ fn a_visit_decodes_only_the_wanted_records() {
 fn the_values_are_lines() {
     let frames = lines(&["one", "", "two\nlines", "\n"]);
     let header = header_of(&frames, 4);
-    let data = encode(&frames).expect("columns");
+    let data = encode(&frames, Effort::Usual).expect("columns");
     let columns = Columns::parse(&header, &data).expect("two parts");
     assert_eq!(columns.values().as_deref(), Ok(&b"one\n\ntwo\nlines\n\n\n"[..]));
     assert!(columns.are_ordinary);
@@ -130,7 +130,7 @@ fn a_tombstone_and_a_transaction_are_not_ordinary() {
     ] {
         let frames = [lines(&["one"]), special].concat();
         let header = header_of(&frames, 2);
-        let data = encode(&frames).expect("columns");
+        let data = encode(&frames, Effort::Usual).expect("columns");
         assert!(!Columns::parse(&header, &data).expect("two parts").are_ordinary);
     }
 }
@@ -142,7 +142,7 @@ fn frames_of_the_go_original_get_no_columns() {
     let without_checksum = b"\0\0\0\0\0\0\0\x06\x0a\x02go\x10\x01".to_vec();
     for foreign in [without_time, without_checksum] {
         assert!(frame::decode(&foreign).is_ok());
-        assert_eq!(encode(&[lines(&["one"]), foreign].concat()), None);
+        assert_eq!(encode(&[lines(&["one"]), foreign].concat(), Effort::Usual), None);
     }
 }
 
@@ -152,7 +152,7 @@ fn frames_of_the_go_original_get_no_columns() {
 fn each_flipped_bit_is_found_and_none_gives_other_records() {
     let frames = lines(&["order 1 was paid", "order 2 was paid", "order 3\nwas returned"]);
     let header = header_of(&frames, 3);
-    let data = encode(&frames).expect("columns");
+    let data = encode(&frames, Effort::Usual).expect("columns");
     let values = Columns::parse(&header, &data).and_then(|it| it.values());
     let flips = |intact: Vec<u8>| {
         (0..intact.len() * 8).map(move |bit| {
@@ -177,14 +177,14 @@ fn each_flipped_bit_is_found_and_none_gives_other_records() {
 fn a_record_that_has_changed_since_its_append_is_found() {
     let mut frames = lines(&["one", "two"]);
     frames[10] ^= 1;
-    let decoded = decode(&header_of(&frames, 2), &encode(&frames).expect("columns"));
+    let decoded = decode(&header_of(&frames, 2), &encode(&frames, Effort::Usual).expect("columns"));
     assert!(matches!(decoded, Err(CorruptReason::Checksum { .. })), "{decoded:?}");
 }
 
 #[test]
 fn a_header_with_other_counts_is_rejected() {
     let frames = lines(&["one", "two", "three"]);
-    let data = encode(&frames).expect("columns");
+    let data = encode(&frames, Effort::Usual).expect("columns");
     let right = header_of(&frames, 3);
     for n_records in [0, 2, 4, u64::MAX] {
         assert_eq!(decode(&BlockHeader { n_records, ..right.clone() }, &data), Err(MALFORMED));
