@@ -116,31 +116,42 @@ struct PreviousRecord {
 impl IntactVisitor for Checker<'_> {
     #[inline(always)]
     fn record(&mut self, record: &RecordRef<'_>) {
-        self.counts.n_unchecksummed += u64::from(record.checksum.is_none());
-        self.counts.n_lost += u64::from(record.record_type == TYPE_LOST);
-        NumberedRecord::note_highest(&mut self.highest_numbered, record);
-        self.check_time(record);
-        self.check_unsynced(record);
-        self.successor(record);
-        if self.counts.n_bytes - self.n_reported >= PROGRESS_BYTES {
-            self.report_progress();
-        }
-    }
-
-    #[inline(always)]
-    fn successor(&mut self, record: &RecordRef<'_>) {
         self.counts.n_records += 1;
         self.counts.n_bytes += record.frame_bytes;
+        self.counts.n_unchecksummed += u64::from(record.checksum.is_none());
+        self.counts.n_lost += u64::from(record.record_type == TYPE_LOST);
         // A call gets a copy of the record, so that its fields can otherwise stay in registers.
         if let Some(entries) = &mut self.raft_entries {
             entries.record(&{ *record });
         }
+        NumberedRecord::note_highest(&mut self.highest_numbered, record);
+        self.check_time(record);
+        self.check_unsynced(record);
         self.check_entry(RecordPosition { offset: record.offset, position: record.position });
         self.previous = Some(PreviousRecord {
             offset: record.offset,
             unsynced: record.unsynced,
             is_tombstone: record.record_type == TYPE_LOST,
         });
+        if self.counts.n_bytes - self.n_reported >= PROGRESS_BYTES {
+            self.report_progress();
+        }
+    }
+
+    fn successors(&mut self, first: Offset, positions: &[Position], end: Position) {
+        let n_records = positions.len() as u64;
+        self.counts.n_records += n_records;
+        self.counts.n_bytes += positions.first().map_or(0, |start| end.0 - start.0);
+        if let Some(previous) = &mut self.previous {
+            previous.offset = previous.offset.plus(n_records);
+            previous.unsynced += n_records as u32;
+        }
+        let relative = first.since(self.segment);
+        if self.entries.as_ref().is_some_and(|entries| !entries.holds(relative, positions)) {
+            for (offset, &position) in (first.0..).map(Offset).zip(positions) {
+                self.check_entry(RecordPosition { offset, position });
+            }
+        }
     }
 
     fn records_between(&mut self, offsets: Range<Offset>, position: Position) {

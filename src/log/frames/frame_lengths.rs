@@ -42,6 +42,15 @@ impl FrameLengths {
         }
     }
 
+    /// Adds the next records, whose frames are at `positions`, and end at `end`.
+    pub(in crate::log) fn note_all(&mut self, positions: &[Position], end: Position) {
+        if self.lengths.is_some() {
+            for (start, end) in positions.iter().zip(positions.iter().skip(1).chain([&end])) {
+                self.note(end.0 - start.0);
+            }
+        }
+    }
+
     /// The first record, and where its frame starts.
     pub(in crate::log) fn start(&self) -> RecordPosition {
         self.start

@@ -47,11 +47,16 @@ impl Run {
         self.end = 0;
         self.checked_to = 0;
     }
+}
 
-    fn has_frame_at(&self, position: u64) -> bool {
-        let from = u32::try_from(position.wrapping_sub(self.start));
-        position < self.end && from.is_ok_and(|it| it == 0 || self.ends.binary_search(&it).is_ok())
-    }
+/// Consecutive frames in memory whose checksums hold.
+pub(in crate::log) struct IntactFrames<'a> {
+    /// Begins with earlier frames, and ends with the last one.
+    pub(in crate::log) bytes: &'a [u8],
+    /// Where the first frame begins in `bytes`.
+    pub(in crate::log) start: usize,
+    /// Where each frame ends in `bytes`. A loop that has these needn't wait for one frame to find the next.
+    pub(in crate::log) ends: &'a [u32],
 }
 
 impl Window {
@@ -120,6 +125,11 @@ impl Window {
 
     /// The consecutive frames from `position` on that are in memory, if all their checksums hold.
     pub(in crate::log) fn intact_from(&mut self, position: u64) -> &[u8] {
+        self.run_from(position).map_or(&[], |run| &run.bytes[run.start..])
+    }
+
+    /// Like [`Window::intact_from`], with the end of each frame.
+    pub(in crate::log) fn run_from(&mut self, position: u64) -> Option<IntactFrames<'_>> {
         if position >= self.run.end {
             let start = self.held.end - self.held(position).len();
             let run = &mut self.run;
@@ -128,10 +138,14 @@ impl Window {
             run.start = position;
             run.end = run.ends.last().map_or(0, |end| position + u64::from(*end));
         }
-        if !self.run.is_intact || !self.run.has_frame_at(position) {
-            return &[];
-        }
-        &self.held(position)[..(self.run.end - position) as usize]
+        let Run { start: origin, ends, end, is_intact, .. } = &self.run;
+        let start = u32::try_from(position.wrapping_sub(*origin)).ok()?;
+        let n_before = if start == 0 { 0 } else { ends.binary_search(&start).ok()? + 1 };
+        (*is_intact && position < *end).then(|| IntactFrames {
+            bytes: &self.held(*origin)[..(end - origin) as usize],
+            start: start as usize,
+            ends: &ends[n_before..],
+        })
     }
 
     /// Whether the `n_bytes` from `position` on are in memory, and are exactly `n_frames` intact frames.

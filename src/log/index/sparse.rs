@@ -1,6 +1,7 @@
 //! A small index in memory, for a segment whose index file isn't reliable.
 
 use super::entry::Entry;
+use crate::log::base::types::Position;
 
 /// The positions of some records of a store, in order.
 #[derive(Clone, Debug, Default)]
@@ -17,9 +18,15 @@ impl SparseIndex {
     /// Takes the position of every frame, in order, and keeps some of them.
     #[inline]
     pub(in crate::log) fn note(&mut self, entry: Entry) {
-        if entry.position.0 >= self.next_at {
+        if self.wants(entry.position) {
             self.keep(entry);
         }
+    }
+
+    /// Whether a frame at this position is far enough from the last one that was kept.
+    #[inline(always)]
+    pub(in crate::log) const fn wants(&self, position: Position) -> bool {
+        position.0 >= self.next_at
     }
 
     /// Keeps a position that is needed for certain, such as that of the first frame after damage.

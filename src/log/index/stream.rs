@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::entry::{ENTRY_BYTES, Entry};
 use crate::log::base::system::fs::{self, StorageFile, read_full};
+use crate::log::base::types::Position;
 
 /// Writes entries to a file in order, in blocks.
 pub(in crate::log) struct EntryWriter<'a> {
@@ -59,6 +60,20 @@ impl EntryReader {
     pub(in crate::log) fn new(file: Arc<dyn StorageFile>) -> Self {
         let block = vec![0; (Self::BLOCK_ENTRIES * ENTRY_BYTES) as usize];
         EntryReader { file, block, first: u64::MAX, n_filled: 0 }
+    }
+
+    /// Whether the entries from `relative` on are in memory, and lead to these positions.
+    pub(in crate::log) fn holds(&self, relative: u64, positions: &[Position]) -> bool {
+        let (entries, _) = self.block[..self.n_filled].as_chunks();
+        let from = relative.checked_sub(self.first).and_then(|it| usize::try_from(it).ok());
+        let Some(entries) = from.and_then(|from| entries.get(from..)?.get(..positions.len()))
+        else {
+            return false;
+        };
+        entries.iter().zip(positions).zip(relative..).all(|((bytes, position), relative)| {
+            let entry = Entry::from_bytes(*bytes);
+            u64::from(entry.relative.0) == relative && entry.position == *position
+        })
     }
 
     /// Entry `relative`; `None` past the end of the file.

@@ -5,11 +5,12 @@
 
 use std::mem;
 
-use super::{FrameCursor, RecordPosition, first_frame};
+use super::{FrameCursor, RecordPosition};
 use crate::log::base::format::frame::{self, Successors};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{Offset, Position};
 use crate::log::frames::selection::{Selector, Sieve};
+use crate::log::frames::window::IntactFrames;
 
 /// Where a run ends at the latest, and which of its records are offered.
 #[derive(Clone, Copy)]
@@ -40,25 +41,31 @@ impl FrameCursor {
         }
 
         let FrameCursor { base: segment, position: first, mut expected, .. } = *self;
-        let frames = self.reader.window.intact_from(first);
-        let frames = &frames[..end.saturating_sub(first).min(frames.len() as u64) as usize];
+        let IntactFrames { bytes: frames, start, ends } = self.reader.window.run_from(first)?;
+        let origin = first - start as u64;
+        // The sieve searches in proportion to its position, so it gets only the frames from the cursor on.
+        let searched = &frames[start..];
+        let n_visible = ends.partition_point(|it| origin + u64::from(*it) <= end) as u64;
+        let mut ends = &ends[..n_visible.min(until.since(expected)) as usize];
         let mut sieve = Sieve::new(selector);
-        let mut last = 0..0;
+        let mut last = start..start;
         let mut last_time = None;
 
-        'run: while expected < until
-            && let Some(bytes) = first_frame(&frames[last.end..])
-            && frame::has_value(bytes)
-            && admits(bytes)
-        {
+        'run: while let Some(end) = ends.split_off_first() {
+            let place = last.end..*end as usize;
+            let bytes = &frames[place.clone()];
+            if !frame::has_value(bytes) || !admits(bytes) {
+                break;
+            }
             let Some(mut record) = frame::decode_in_run(bytes) else { break };
             if record.offset != expected {
                 break;
             }
-            let place = last.end..last.end + bytes.len();
             record.segment = segment;
-            record.position = Position(first + place.start as u64);
-            if sieve.selects(&record, frames, place.clone()) && !take(&record, false) {
+            record.position = Position(origin + place.start as u64);
+            if sieve.selects(&record, searched, place.start - start..place.end - start)
+                && !take(&record, false)
+            {
                 break;
             }
             expected = expected.next();
@@ -69,26 +76,28 @@ impl FrameCursor {
                 continue;
             }
             let Some(mut successors) = Successors::of(bytes, &record) else { continue };
-            while expected < until
-                && let Some(bytes) = first_frame(&frames[last.end..])
-                && successors.advance(bytes, &mut record)
+            while let [end, later @ ..] = ends
+                && let place = (last.end..*end as usize)
+                && successors.advance(&frames[place.clone()], &mut record)
             {
-                let place = last.end..last.end + bytes.len();
-                record.position = Position(first + place.start as u64);
-                if sieve.selects(&record, frames, place.clone()) && !take(&record, true) {
+                record.position = Position(origin + place.start as u64);
+                if sieve.selects(&record, searched, place.start - start..place.end - start)
+                    && !take(&record, true)
+                {
                     break 'run;
                 }
-                expected = expected.next();
+                expected = record.offset.next();
                 last = place;
+                ends = later;
             }
         }
 
         if last.is_empty() {
             return None;
         }
-        self.position = first + last.end as u64;
+        self.position = origin + last.end as u64;
         self.expected = expected;
-        let position = Position(first + last.start as u64);
+        let position = Position(origin + last.start as u64);
         let record = frame::decode_in_run(&frames[last])?;
         self.timestamp_us = record.timestamp_us.unwrap_or(self.timestamp_us);
         Some(RecordRef { segment, position, ..record })

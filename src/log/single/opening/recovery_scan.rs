@@ -22,17 +22,14 @@ use crate::log::segment::{SegmentExtent, corruption};
 pub(in crate::log) trait IntactVisitor {
     fn record(&mut self, record: &RecordRef<'_>);
 
-    /// A record that differs from the one before it only in its value, and in an offset and an `unsynced` that are
-    /// higher by one.
-    #[inline(always)]
-    fn successor(&mut self, record: &RecordRef<'_>) {
-        self.record(record);
-    }
-
     /// The records between the first and the last one of an uncompressed batch, whose frame is at `position`. The scan
     /// doesn't build them, because only their index entries are left to check: they have the Raft entry and the
     /// transaction of the first record, and their timestamps never decrease.
     fn records_between(&mut self, _offsets: Range<Offset>, _position: Position) {}
+
+    /// The [successors](crate::log::base::format::frame::Successors) of the last record, which begin at `first`. Their
+    /// frames are at `positions`, and end at `end`. Only their index entries are left to check.
+    fn successors(&mut self, _first: Offset, _positions: &[Position], _end: Position) {}
 }
 
 /// A function gets only the position of each record, to report progress.
@@ -80,26 +77,46 @@ struct IntactRecords {
     batch: BatchStart,
     /// How many records before the last one weren't synced when it was written.
     unsynced: u32,
+    /// The positions of the successors of `last` that a run has found, and that are yet to be noted.
+    successors: Vec<Position>,
 }
 
 impl IntactRecords {
     #[inline(always)]
     fn note(&mut self, record: &RecordRef<'_>) {
         let RecordRef { offset, position, .. } = *record;
-        self.note_successor(record);
+        if let Some(relative) = offset.relative_to(record.segment) {
+            self.sparse.note(Entry { relative, position });
+        }
         let last = LastRecord::of(record);
         if last.has_more && !self.last.has_more {
             self.batch = BatchStart { at: RecordPosition { offset, position }, before: self.last };
         }
         self.last = last;
+        self.unsynced = record.unsynced;
     }
 
-    #[inline(always)]
-    fn note_successor(&mut self, record: &RecordRef<'_>) {
-        if let Some(relative) = record.offset.relative_to(record.segment) {
-            self.sparse.note(Entry { relative, position: record.position });
+    /// Notes the successors of the last record, passes them to `visitor`, and clears the list. `next` follows them.
+    #[inline(never)]
+    fn note_successors(
+        &mut self,
+        base: Offset,
+        next: RecordPosition,
+        visitor: &mut impl IntactVisitor,
+    ) {
+        let positions = &mut self.successors;
+        let first = Offset(next.offset.0 - positions.len() as u64);
+        visitor.successors(first, positions, next.position);
+        for (offset, &position) in (first.0..).map(Offset).zip(&*positions) {
+            if self.sparse.wants(position)
+                && let Some(relative) = offset.relative_to(base)
+            {
+                self.sparse.keep(Entry { relative, position });
+            }
         }
-        self.unsynced = record.unsynced;
+        self.lengths.note_all(positions, next.position);
+        self.unsynced += positions.len() as u32;
+        positions.clear();
     }
 }
 
@@ -138,6 +155,7 @@ impl RecoveryScan {
                 last: LastRecord::default(),
                 batch: BatchStart { at: start, before: LastRecord::default() },
                 unsynced: 0,
+                successors: Vec::new(),
             },
             damage: Damage::default(),
         })
@@ -242,17 +260,27 @@ impl RecoveryScan {
             |_| true,
             #[inline(always)]
             |record, is_successor| {
+                let RecordRef { offset, position, .. } = *record;
                 if is_successor {
-                    visitor.successor(record);
-                    self.intact.note_successor(record);
-                } else {
-                    visitor.record(record);
-                    self.intact.note(record);
+                    self.intact.successors.push(position);
+                    return true;
                 }
+                if !self.intact.successors.is_empty() {
+                    self.intact.note_successors(
+                        self.base,
+                        RecordPosition { offset, position },
+                        visitor,
+                    );
+                }
+                visitor.record(record);
+                self.intact.note(record);
                 self.intact.lengths.note(record.frame_bytes);
                 true
             },
         );
+        if !self.intact.successors.is_empty() {
+            self.intact.note_successors(self.base, self.here(), visitor);
+        }
     }
 
     fn here(&self) -> RecordPosition {

@@ -1,4 +1,4 @@
-//! Recognizes the frames that follow a decoded one in its batch, in a third of the time that decoding them takes.
+//! Recognizes the frames that follow a decoded one in its batch, which is faster than decoding them.
 //!
 //! Lines that were appended together differ only in their values, and in `offset` and `unsynced`, which both grow by
 //! one. So the fields after the next value are known in advance, and one comparison checks them. That is as strict as
@@ -40,7 +40,7 @@ impl Successors {
         if record.key.is_some() || record.record_type != 0 || offset.0 == 0 || unsynced == 0 {
             return None;
         }
-        record.timestamp_us?;
+        record.timestamp_us.filter(|_| record.batch().has_more)?;
         let start = (FIELDS_BYTES + CHECKSUM_BYTES).checked_sub(n_after_value)?;
 
         // A varint begins with its lowest seven bits.
@@ -71,7 +71,7 @@ impl Successors {
             return false;
         };
         let mut difference = 0;
-        for (word, found) in found.into_iter().enumerate() {
+        for (word, found) in found.iter().enumerate() {
             self.fields[word] = self.fields[word].wrapping_add(self.step[word]);
             difference |= (self.fields[word] ^ found) & self.mask[word];
         }
