@@ -17,7 +17,7 @@ pub(crate) struct TopicDocument {
     partitions: usize,
     /// The number of logs behind a missing partition. Kafka's clients don't see them.
     hidden: usize,
-    /// The number of offsets that all logs keep, also the hidden ones.
+    /// The number of offsets that all logs keep, also the hidden ones, without their gaps.
     records: u64,
     bytes: u64,
     /// The settings of the first log.
