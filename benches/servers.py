@@ -14,7 +14,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "tests" / "python"))
 from nodes import NAMES, PROTOCOLS, Nodes, running, wait_until  # noqa: E402
 
 WITH_KAFKA = "--kafka-addr={kafka}"
-# A server is ready after a few milliseconds, and `benches/logs` measures how many.
+# A server is ready after a few milliseconds.
 READY_PAUSE_SECONDS = 0.001
 
 
