@@ -53,41 +53,41 @@ deny:
 
 # All harnesses in small numbers, or only those named: `just prove kills memory`.
 prove *NAMES: build
-    PROGLOG_BIN={{ quote(binary) }} tests/harness/prove small {{ NAMES }}
+    PROGLOG_BIN={{ quote(binary) }} tests/faults/prove small {{ NAMES }}
 
 # All harnesses in numbers that take hours: 10,000 kills, 20,000 power cuts, every bit, range and cut.
 soak *NAMES:
     cargo build --profile soak --locked
-    tests/harness/prove soak {{ NAMES }}
+    tests/faults/prove soak {{ NAMES }}
 
 # The end-to-end checks, or only those named: `just e2e tokens_decide_who_gets_in`.
 e2e *NAMES: build
-    PROGLOG_BIN={{ quote(binary) }} tests/harness/e2e {{ NAMES }}
+    PROGLOG_BIN={{ quote(binary) }} tests/system/e2e/run {{ NAMES }}
 
 # Cuts the power under the binary, on a file system of the tests' own; needs root and /dev/fuse.
 power-cut CUTS="1000": build
-    PROGLOG_BIN={{ quote(binary) }} tests/harness/power-cut {{ CUTS }}
+    PROGLOG_BIN={{ quote(binary) }} tests/faults/power_cut/run {{ CUTS }}
 
 # Lets each system call of the binary fail in turn, or of one scenario: `just faults append`.
 faults *NAMES: build
-    PROGLOG_BIN={{ quote(binary) }} tests/harness/faults {{ NAMES }}
+    PROGLOG_BIN={{ quote(binary) }} tests/faults/system-calls {{ NAMES }}
 
 # Runs the binary on hostile directories under a cap on memory.
 memory *NAMES: build
-    PROGLOG_BIN={{ quote(binary) }} tests/harness/memory {{ NAMES }}
+    PROGLOG_BIN={{ quote(binary) }} tests/faults/memory {{ NAMES }}
 
 # Plants known bugs, and shows that the tests catch each, or one: `just plants torn-tail`.
 plants *NAMES:
-    tests/harness/plants {{ NAMES }}
+    tests/faults/plants/run {{ NAMES }}
 
 # Runs threads on one log in many interleavings, chosen by a scheduler.
 shuttle SCHEDULES="2000" *NAMES:
-    tests/harness/shuttle {{ SCHEDULES }} {{ NAMES }}
+    tests/faults/shuttle/run {{ SCHEDULES }} {{ NAMES }}
 
 # Threads under ThreadSanitizer, the rest under Miri; installs the parts of a nightly toolchain that are missing.
 sanitize *NAMES:
-    tests/harness/sanitize {{ NAMES }}
+    tests/faults/sanitize {{ NAMES }}
 
 # Every fuzz target for some seconds; installs a nightly toolchain if there is none.
 fuzz SECONDS="20":
-    tests/harness/fuzz {{ SECONDS }}
+    tests/faults/fuzz {{ SECONDS }}

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
-/// The directory for all cases. `tests/harness/fuzz` sets `TMPDIR` to memory, which allows for many directories a
+/// The directory for all cases. `tests/faults/fuzz` sets `TMPDIR` to memory, which allows for many directories a
 /// second.
 static SCRATCH: LazyLock<TempDir> =
     LazyLock::new(|| tempfile::tempdir().expect("a temporary directory"));

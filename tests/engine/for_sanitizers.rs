@@ -1,4 +1,4 @@
-//! A short program on a log in memory, for ThreadSanitizer (`tests/harness/sanitize`): no memory is shared
+//! A short program on a log in memory, for ThreadSanitizer (`tests/faults/sanitize`): no memory is shared
 //! with the system.
 
 use std::path::Path;

@@ -2,7 +2,7 @@
 //! unchanged.
 //!
 //! In a debug build that would take minutes, so only a sample is tried. `PROGLOG_SAMPLE=1` tries
-//! every damage; use it with a release build (`tests/harness/prove soak corruption`).
+//! every damage; use it with a release build (`tests/faults/prove soak corruption`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The program as a Kafka broker, through its socket. `tests/harness/kafka` runs Kafka's own clients.
+//! The program as a Kafka broker, through its socket. `tests/system/kafka/run` runs Kafka's own clients.
 //!
 //! - `coordinator`: joining, syncing, heartbeats, leaving, static members and timeouts
 //! - `consumer_protocol`: handovers, commits, permissions and views of groups with the protocol of KIP-848

@@ -1,4 +1,4 @@
-//! `--compatible-with`, and what operators are told about a rollback. `tests/harness/rollback` rolls back to the
+//! `--compatible-with`, and what operators are told about a rollback. `tests/faults/upgrade/rollback` rolls back to the
 //! previous release itself.
 
 use rustix::process::Signal;

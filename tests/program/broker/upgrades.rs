@@ -1,4 +1,4 @@
-//! A cluster with a node that is down, and was last seen with this version or an older one. `tests/harness/upgrade`
+//! A cluster with a node that is down, and was last seen with this version or an older one. `tests/faults/upgrade/run`
 //! runs the previous release itself.
 
 use std::fs;

@@ -1,4 +1,4 @@
-//! Backups of a directory and of a server. Kills under load and clusters are in tests/harness/backup.
+//! Backups of a directory and of a server. Kills under load and clusters are in tests/system/backup/run.
 
 use std::collections::BTreeMap;
 use std::fs;

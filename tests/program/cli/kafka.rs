@@ -1,4 +1,4 @@
-//! Kafka's protocol by hand: what stock clients don't send, or not on demand. `tests/harness/kafka` runs those.
+//! Kafka's protocol by hand: what stock clients don't send, or not on demand. `tests/system/kafka/run` runs those.
 
 mod fields;
 mod groups;

@@ -1,6 +1,6 @@
 """The commands of docs/moving.md and docs/mirrormaker.md, as printed, with a server in the place of Kafka.
 
-`tests/harness/session` compares the output of the usual case.
+`tests/system/manual/run` compares the output of the usual case.
 """
 
 import re

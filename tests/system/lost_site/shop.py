@@ -1,4 +1,4 @@
-"""The clients of the drill in tests/harness/checks/lost_site, and the ledger of what they were told.
+"""The clients of the drill in tests/system/e2e/checks/lost_site, and the ledger of what they were told.
 
     shop.py grant           as the operator: stores the user `shop` with its rules, and creates the topics
     shop.py run PERIOD      produces and consumes; after SIGTERM, until the consumers have all records

@@ -1,4 +1,4 @@
-# The set-up of docs/backup.md for tests/harness/session: a server with one topic, which grows between the two backups.
+# The set-up of docs/backup.md for ./run: a server with one topic, which grows between the two backups.
 # shellcheck disable=SC2034,SC2154
 
 # The page's absolute paths lie in the working directory, and its server is on this machine.

@@ -1,4 +1,4 @@
-# The set-up of docs/bucket.md for tests/harness/session: SeaweedFS, started as the page says.
+# The set-up of docs/bucket.md for ./run: SeaweedFS, started as the page says.
 # shellcheck disable=SC2034,SC2154
 
 # The number of saved states depends on how soon SeaweedFS responds.

@@ -1,4 +1,4 @@
-# The set-up of docs/cluster.md for tests/harness/session.
+# The set-up of docs/cluster.md for ./run.
 # shellcheck disable=SC2034,SC2154
 
 # Any voter may be the leader, and the two rows of a replaced node come in either order. The other columns depend on the

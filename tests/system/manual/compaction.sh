@@ -1,4 +1,4 @@
-# The set-up of docs/compaction.md for tests/harness/session.
+# The set-up of docs/compaction.md for ./run.
 # shellcheck disable=SC2034
 
 # How well the records compress depends on their timestamps.

@@ -1,4 +1,4 @@
-# The set-up of docs/failures.md for tests/harness/session: a running server, its backup, and one changed byte.
+# The set-up of docs/failures.md for ./run: a running server, its backup, and one changed byte.
 # shellcheck disable=SC2034
 
 varies='s/@[0-9a-f]{16}/@ID/; s| /.*/no-backup/| no-backup/|; s/(position|offset|to, not including,) [0-9]+/\1 N/g

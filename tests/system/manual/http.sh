@@ -1,4 +1,4 @@
-# The set-up of docs/http.md for tests/harness/session: a server in an empty directory.
+# The set-up of docs/http.md for ./run: a server in an empty directory.
 # shellcheck disable=SC2034
 
 # Without a terminal, curl would print its progress. A timeout ends the event stream, in place of Ctrl-C.

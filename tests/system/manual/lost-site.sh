@@ -1,4 +1,4 @@
-# The set-up of docs/lost-site.md for tests/harness/session: a server with one topic, which is lost before the takeover.
+# The set-up of docs/lost-site.md for ./run: a server with one topic, which is lost before the takeover.
 # shellcheck disable=SC2034,SC2154
 
 # The page's absolute paths lie in the working directory, and the old site has other ports on this machine.

@@ -1,4 +1,4 @@
-# The set-up of docs/monitoring.md for tests/harness/session: a server with five records.
+# The set-up of docs/monitoring.md for ./run: a server with five records.
 # shellcheck disable=SC2034
 
 # The metrics come in any order.

@@ -1,4 +1,4 @@
-# The set-up of docs/restore.md for tests/harness/session: a backup, and a copy of it without its last segment.
+# The set-up of docs/restore.md for ./run: a backup, and a copy of it without its last segment.
 # shellcheck disable=SC2034,SC2154
 
 # The page's absolute paths lie in the working directory.

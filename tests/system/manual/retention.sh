@@ -1,4 +1,4 @@
-# The set-up of docs/retention.md for tests/harness/session: a server whose topic has old and new records.
+# The set-up of docs/retention.md for ./run: a server whose topic has old and new records.
 # shellcheck disable=SC2034
 
 # The compressed size depends on the timestamps, and on where the segments end.

@@ -1,4 +1,4 @@
-# The set-up of docs/retries.md for tests/harness/session: a server in an empty directory.
+# The set-up of docs/retries.md for ./run: a server in an empty directory.
 
 # Without a terminal, curl would print its progress.
 curl() { command curl --silent "$@"; }

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# The set-up for docs/stored-access.md, which tests/harness/session reads: the passwords of 200 users.
+# The set-up for docs/stored-access.md, which tests/system/manual/run reads: the passwords of 200 users.
 
 varies='s/proglog [0-9.]+ is starting/proglog VERSION is starting/'
 for number in $(seq 200); do

@@ -1,4 +1,4 @@
-# The set-up of docs/transactions.md for tests/harness/session.
+# The set-up of docs/transactions.md for ./run.
 # shellcheck disable=SC2034
 
 varies='s/ open +[0-9]+m?s / open AGE /; s/  +/ /g'

@@ -1,5 +1,5 @@
 # The set-up of docs/undo.md: a server whose topic `orders` has been emptied since its backup, and has got new records.
-# shellcheck disable=SC2034 # tests/harness/session reads `varies`.
+# shellcheck disable=SC2034 # tests/system/manual/run reads `varies`.
 
 # The page's server and backup are this machine and a folder of the session.
 proglog() {

@@ -37,7 +37,7 @@ class Drill:
         section = section.replace("log-a:8400", self.nodes.all("grpc")).replace("orders", self.topic)
         section = section.replace("/backup/proglog", "before" if self.url else "copy")
         blocks = re.findall(r"(?:^    .*\n)+", section.replace("s3://backups/proglog", self.url or ""), re.M)
-        # A command with a prompt is followed by its output, which tests/harness/session compares.
+        # A command with a prompt is followed by its output, which tests/system/manual/run compares.
         return [it.splitlines()[0].removeprefix("    $ ") if it.startswith("    $ ") else it for it in blocks]
 
     def send(self, word: str, count: int) -> None:

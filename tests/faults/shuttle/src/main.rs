@@ -1,4 +1,4 @@
-//! Threads that use one log, interleaved in many ways by a scheduler: `tests/harness/shuttle`.
+//! Threads that use one log, interleaved in many ways by a scheduler: `tests/faults/shuttle/run`.
 //!
 //! The log is built with its feature `shuttle`: its locks and atomics are then the scheduler's. Effects of weak memory
 //! don't show, since all accesses are sequentially consistent.
