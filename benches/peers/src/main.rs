@@ -6,11 +6,11 @@
 
 mod embedded;
 #[expect(dead_code, reason = "other benches call more of it")]
-#[path = "../../figures/floor.rs"]
+#[path = "../../embedded/floor.rs"]
 mod floor;
 mod outcome;
 mod profile;
-#[path = "../../figures/scale.rs"]
+#[path = "../../embedded/scale.rs"]
 mod scale;
 mod servers;
 mod table;

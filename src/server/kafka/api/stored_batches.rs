@@ -18,7 +18,7 @@ use crate::text::time::now_us;
 use crate::wire::kafka::batch::RecordBatch;
 
 /// An uncompressed batch saves work for each record, and costs a reader some for itself. Its own fields take about as
-/// many bytes as the frames of three records add. `benches/fleet --batch-records` shows what a size costs readers.
+/// many bytes as the frames of three records add. `benches/kafka/fleet --batch-records` shows what sizes cost readers.
 const MIN_SMALL_BATCH_RECORDS: usize = 4;
 
 /// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
