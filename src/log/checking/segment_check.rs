@@ -331,3 +331,39 @@ fn mark_stale(examined: &mut SegmentReport) {
         State::Live | State::Damaged { .. } | State::StalePack { .. } => {}
     }
 }
+
+#[cfg(all(test, not(feature = "shuttle")))]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::log::{Append, Log, LogConfig, NewRecord, verify};
+
+    #[test]
+    fn each_line_of_a_batch_is_counted_and_has_its_index_entry_checked() {
+        let dir = tempfile::tempdir().unwrap();
+        let lines = Vec::from_iter((0..300).map(|number| vec![b'x'; 20 + number]));
+        let records = Vec::from_iter(lines.iter().map(|line| NewRecord::new(line)));
+        let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+        log.append(&Append::new(&records)).unwrap();
+        log.close().unwrap();
+        let report = verify(dir.path(), &|_| {}).unwrap();
+        let store_bytes = fs::metadata(dir.path().join("0.store")).unwrap().len();
+        assert_eq!(
+            (report.records, report.store_bytes, report.findings.len()),
+            (300, store_bytes, 0)
+        );
+
+        let path = dir.path().join("0.index");
+        let intact = fs::read(&path).unwrap();
+        // An entry has 4 bytes for the offset, and 8 for the position.
+        for (offset, byte) in (1..299).flat_map(|offset| [(offset, 3), (offset, 11)]) {
+            let mut index = intact.clone();
+            index[12 * offset + byte] ^= 1;
+            fs::write(&path, index).unwrap();
+            let findings = verify(dir.path(), &|_| {}).unwrap().findings;
+            let found = Vec::from_iter(findings.iter().map(|it| (it.kind, it.offset)));
+            assert!(found.contains(&(FindingKind::StaleIndex, Offset(offset as u64))), "{found:?}");
+        }
+    }
+}
