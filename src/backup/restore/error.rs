@@ -156,19 +156,6 @@ pub(crate) enum RestoreError {
     GivenUp { cause: Box<RestoreError>, is_cancelled: bool },
 }
 
-/// A rejection by the server on which the engine acts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rejection {
-    UpgradeNeeded,
-    BeyondRetention,
-    GroupActive,
-    /// The topic doesn't exist, or is only staged.
-    NoLiveTopic,
-    OutOfRange,
-    TopicBusy,
-    TransactionOpen,
-}
-
 impl From<LogError> for RestoreError {
     fn from(error: LogError) -> RestoreError {
         RestoreError::Log(Box::new(error))
@@ -182,22 +169,9 @@ impl From<CatalogError> for RestoreError {
 }
 
 impl RestoreError {
-    pub(super) fn rejection(&self) -> Option<Rejection> {
-        let (RestoreError::Read(error) | RestoreError::Step(error)) = self else { return None };
-        Some(match error.stable_code() {
-            StableCode::UpgradeNeeded => Rejection::UpgradeNeeded,
-            StableCode::BeyondRetention => Rejection::BeyondRetention,
-            StableCode::GroupActive => Rejection::GroupActive,
-            StableCode::NoSuchTopic | StableCode::TopicRestoring => Rejection::NoLiveTopic,
-            StableCode::OffsetOutOfRange => Rejection::OutOfRange,
-            StableCode::TopicBusy => Rejection::TopicBusy,
-            StableCode::TransactionOpen => Rejection::TransactionOpen,
-            _ => return None,
-        })
-    }
-
-    pub(super) fn is(&self, rejection: Rejection) -> bool {
-        self.rejection() == Some(rejection)
+    /// Whether the server has rejected a request with this code.
+    pub(super) fn is(&self, code: StableCode) -> bool {
+        matches!(self, RestoreError::Read(error) | RestoreError::Step(error) if error.stable_code() == code)
     }
 
     /// Whether no node can read the requested records of a live log.

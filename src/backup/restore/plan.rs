@@ -4,10 +4,11 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use super::directory::SourceDir;
-use super::error::{Rejection, RestoreError};
+use super::error::RestoreError;
 use super::options::Options;
 use super::server::Server;
 use crate::client::ClientError;
+use crate::error::StableCode;
 use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::retained::ServerRetention;
 use crate::log::copies::restore::source::SourceLog;
@@ -88,7 +89,7 @@ impl<'a> Plan<'a> {
     ) -> Result<T, RestoreError> {
         match call(self.loses_records).map_err(RestoreError::Step) {
             // The flag may have been given for another reason, so the loss is never silent.
-            Err(error) if self.options.accepts_loss && error.is(Rejection::BeyondRetention) => {
+            Err(error) if self.options.accepts_loss && error.is(StableCode::BeyondRetention) => {
                 tracing::warn!("{error}; other partitions may lose records, too");
                 self.loses_records = true;
                 call(true).map_err(RestoreError::Step)

@@ -21,12 +21,13 @@ pub(crate) use self::missing_schemas::MissingSchema;
 use self::producers::SeenProducers;
 pub(crate) use self::topic::Topic;
 use super::directory::SourceDir;
-use super::error::{Rejection, RestoreError};
+use super::error::RestoreError;
 use super::options::Options;
 use super::plan::{LeftOut, Plan};
 use super::server::Server;
 use super::transfer::{Destination, Transfer};
 use crate::backup::observer::Observer;
+use crate::error::StableCode;
 use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{MAX_PAUSE, RestoredLog, Swap};
 use crate::log::{GroupSummary, LogId, LogName};
@@ -65,7 +66,7 @@ impl<'a> Replacement<'a> {
     ) -> Result<bool, RestoreError> {
         match server.check_restore(logs, true).map_err(RestoreError::Step) {
             Ok(checked) => Ok(!checked.existing_topics.is_empty()),
-            Err(error) if error.is(Rejection::GroupActive) => Ok(true),
+            Err(error) if error.is(StableCode::GroupActive) => Ok(true),
             Err(error) => Err(error),
         }
     }
@@ -234,7 +235,7 @@ impl<'a> Replacement<'a> {
 
         let mut swapped = self.swap(destination, true);
         let pause_end = Instant::now() + MAX_PAUSE;
-        while swapped.as_ref().is_err_and(|error| error.is(Rejection::TopicBusy))
+        while swapped.as_ref().is_err_and(|error| error.is(StableCode::TopicBusy))
             && Instant::now() < pause_end
         {
             self.copy(destination, observer)?;
@@ -263,7 +264,7 @@ impl<'a> Replacement<'a> {
             may_pause,
         };
         match self.server.replace_topics(&swap).map_err(RestoreError::Step) {
-            Err(error) if error.is(Rejection::UpgradeNeeded) => Err(RestoreError::OlderNode),
+            Err(error) if error.is(StableCode::UpgradeNeeded) => Err(RestoreError::OlderNode),
             swapped => swapped,
         }
     }
@@ -316,7 +317,7 @@ impl<'a> Replacement<'a> {
 
 /// Whether a later attempt may succeed although this one has failed.
 fn may_pass(error: &RestoreError) -> bool {
-    error.is(Rejection::TopicBusy)
-        || error.is(Rejection::TransactionOpen)
+    error.is(StableCode::TopicBusy)
+        || error.is(StableCode::TransactionOpen)
         || matches!(error, RestoreError::RunningProducers { .. } | RestoreError::OlderNode)
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::backup::restore::error::{Rejection, RestoreError};
+use crate::backup::restore::error::RestoreError;
 use crate::backup::restore::server::Server;
+use crate::error::StableCode;
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::restore::live::{Conversion, Part, records};
 use crate::log::copies::restore::{ChunkHead, CopiedLog};
@@ -42,7 +43,12 @@ impl<'a> LiveLog<'a> {
         topic: &LogName,
     ) -> Result<Vec<LiveLog<'a>>, RestoreError> {
         let described = match server.describe_topic(topic).map_err(RestoreError::Read) {
-            Err(error) if error.is(Rejection::NoLiveTopic) => return Ok(Vec::new()),
+            // The topic doesn't exist, or is only staged.
+            Err(error)
+                if error.is(StableCode::NoSuchTopic) || error.is(StableCode::TopicRestoring) =>
+            {
+                return Ok(Vec::new());
+            }
             described => described?,
         };
         if !described.hidden().is_empty() {
@@ -105,7 +111,7 @@ impl<'a> LiveLog<'a> {
                     }
                     return Ok(self.conversion.chunk_of(&frames, range.start)?);
                 }
-                Err(error) if error.is(Rejection::OutOfRange) => {
+                Err(error) if error.is(StableCode::OffsetOutOfRange) => {
                     self.readable.start = self.server.start_of(&self.entry)?;
                     if range.start >= self.readable.start {
                         return Err(self.changed_history());
@@ -133,7 +139,7 @@ impl<'a> LiveLog<'a> {
                 match self.server.frames(&self.entry, range.clone()).map_err(RestoreError::Read) {
                     Ok(frames) => frames.end(),
                     Err(error) if error.is_live_damage() => return Ok(Some(error)),
-                    Err(error) if error.is(Rejection::OutOfRange) => {
+                    Err(error) if error.is(StableCode::OffsetOutOfRange) => {
                         let start = self.server.start_of(&self.entry)?;
                         if start <= range.start {
                             return Err(self.changed_history());
