@@ -18,8 +18,8 @@ use crate::cluster::requests::{bucket, change_router};
 use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
-    Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, ProducerEpoch, TopicChange,
-    TransactionChange,
+    Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, ProducerEpoch, RemovalKind,
+    TopicChange, TransactionChange,
 };
 use crate::service::{
     Backend, BrokerInfo, BrokerWatch, BucketAction, BucketStatus, ClusterChange, ClusterInfo,
@@ -199,7 +199,8 @@ impl Backend for Frontend {
             let segments =
                 Frontend::blocking(move || consensus.replica().segments_for_removal(&applied))
                     .await?;
-            let request = Request::DeleteRecords { log: log.clone(), before, segments };
+            let kind = RemovalKind::Deletion { needs_space: false };
+            let request = Request::Remove { log: log.clone(), kind, before, segments };
             match self.decide_here(request).await {
                 Outcome::Trimmed(start) => Ok(start),
                 Outcome::Rejected(rejection) => Err(rejection),

@@ -16,7 +16,8 @@ use crate::log::handles::open_logs::LogFiles;
 use crate::log::node::replica::{AppliedLog, Replica};
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
-    Offset, PackOptions, PackStatus, Packed, PassControl, Release, SegmentInfo, SegmentSize,
+    Offset, PackOptions, PackStatus, Packed, PassControl, Release, RemovalKind, SegmentInfo,
+    SegmentSize,
 };
 use crate::service::{
     Backlogs, LogTable, Meter, RetainedLog, ServedBucket, ServedLog, ServiceError,
@@ -302,8 +303,9 @@ impl RetainedLog for NodeLog<'_> {
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
         let log = (self.log.name.clone(), self.log.id);
         let member = self.table.member.clone();
-        let lowest =
-            self.table.wait_for(async move { member.truncate_before(log, offset, false).await });
+        let removal =
+            async move { member.truncate_before(log, RemovalKind::Retention, offset).await };
+        let lowest = self.table.wait_for(removal);
         // An error without a cause means that the outcome is unknown, as after a change of the leader.
         lowest.map_err(|error| error.cause().cloned().unwrap_or(LogError::NoLeader))
     }

@@ -189,13 +189,8 @@ impl Decider {
                 self.change_transaction(id, change).map(Outcome::Producer)
             }
             Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
-            Request::Trim { log, before, segments, is_requested } => {
-                let kind =
-                    if *is_requested { RemovalKind::Truncation } else { RemovalKind::Retention };
-                self.remove(log, kind, *before, segments)
-            }
-            Request::DeleteRecords { log, before, segments } => {
-                self.remove(log, RemovalKind::Deletion { needs_space: false }, *before, segments)
+            Request::Remove { log, kind, before, segments } => {
+                self.remove(log, *kind, *before, segments)
             }
             Request::Evict { log, before, segments, .. } => {
                 let last_timestamp_us = self.tail(log.1).extent.last_timestamp_us;

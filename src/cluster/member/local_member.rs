@@ -19,7 +19,7 @@ use crate::cluster::raft::{
     COMMIT_TIMEOUT, ChangeError, ChangeLock, Changed, Consensus, Links, RaftStatus,
 };
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::Offset;
+use crate::log::{Offset, RemovalKind};
 use crate::service::{ClusterChange, LogRef, ServiceError};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
@@ -75,12 +75,12 @@ impl Member {
     }
 
     /// Removes a log's records on all nodes, up to the start of this leader's segment that holds `before`. Returns the
-    /// new lowest offset. The removal `is_requested` by a client, or else made by retention.
+    /// new lowest offset.
     pub(crate) async fn truncate_before(
         &self,
         log: LogRef,
+        kind: RemovalKind,
         before: Offset,
-        is_requested: bool,
     ) -> Result<Offset, ServiceError> {
         let applied = self.consensus.replica().log(log.1);
         let consensus = self.consensus.clone();
@@ -90,7 +90,7 @@ impl Member {
         .await;
         let segments = segments.ok().flatten().transpose()?.unwrap_or_default();
         let trimmed =
-            self.sequencer.submit(Arc::new(Request::Trim { log, before, segments, is_requested }));
+            self.sequencer.submit(Arc::new(Request::Remove { log, kind, before, segments }));
         match timeout(COMMIT_TIMEOUT, trimmed).await {
             Ok(Outcome::Trimmed(lowest)) => Ok(lowest),
             Ok(Outcome::Rejected(rejection)) => Err(rejection),

@@ -5,8 +5,8 @@ use crate::log::copies::restore::RestoreStep;
 use crate::log::producers::Claim;
 use crate::log::{
     BatchCodec, Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName,
-    Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
-    TransactionChange,
+    Offset, ProducerStamp, RemovalKind, SegmentInfo, SettingKey, SettingsChange, TopicAction,
+    TopicChange, TransactionChange,
 };
 use crate::service::{Append, Batch, LogRef, NewRecord, Producer, Records};
 use crate::wire::peers::catalog_change::Kind;
@@ -36,21 +36,14 @@ pub(crate) enum Request {
         id: String,
         change: TransactionChange,
     },
-    /// Removes the leader's `segments` that lie wholly below an offset. This request is never forwarded.
-    Trim {
+    /// Removes a log's records before an offset, going by the leader's `segments`. This request is never forwarded.
+    Remove {
         log: LogRef,
-        before: Offset,
-        segments: Vec<SegmentInfo>,
-        /// Whether a client has asked for it, and not retention.
-        is_requested: bool,
-    },
-    /// Like `Trim`, but the log start offset becomes exactly `before`.
-    DeleteRecords {
-        log: LogRef,
+        kind: RemovalKind,
         before: Offset,
         segments: Vec<SegmentInfo>,
     },
-    /// Like `Trim`, but the records stay in the bucket. It counts only in the writer's `term`.
+    /// Like `Remove`, but the records stay in the bucket. It counts only in the writer's `term`.
     Evict {
         term: u64,
         log: LogRef,
@@ -108,8 +101,7 @@ impl Request {
             }
             Request::AsLeader { .. }
             | Request::Transaction { .. }
-            | Request::Trim { .. }
-            | Request::DeleteRecords { .. }
+            | Request::Remove { .. }
             | Request::Evict { .. } => peers::Proposal::default(),
         }
     }

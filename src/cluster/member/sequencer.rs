@@ -216,8 +216,7 @@ impl Sequencer {
             | Request::AsLeader { .. }
             | Request::Transaction { .. }
             | Request::Evict { .. }
-            | Request::DeleteRecords { .. }
-            | Request::Trim { .. } => CURSOR_BYTES,
+            | Request::Remove { .. } => CURSOR_BYTES,
         };
 
         // The other requests may be what frees space.

@@ -5,8 +5,8 @@ use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::{from_rejection, no_leader};
 use crate::cluster::member::request::from_log;
 use crate::cluster::peers::channels::Lane;
-use crate::log::Offset;
 use crate::log::node::replica::AppliedLog;
+use crate::log::{Offset, RemovalKind};
 use crate::service::{LogRef, ServiceError};
 use crate::wire::peers::TruncateRequest;
 
@@ -24,7 +24,7 @@ pub(crate) async fn truncate_as_leader(
     };
     // A cycle may see the new start before the truncation returns, or only later.
     note_truncation();
-    let truncated = member.truncate_before(log, offset, true).await;
+    let truncated = member.truncate_before(log, RemovalKind::Truncation, offset).await;
     // A truncation that has timed out may have taken effect, too.
     note_truncation();
     truncated

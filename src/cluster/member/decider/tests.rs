@@ -191,11 +191,11 @@ async fn a_trim_stops_at_the_stable_offset() {
     let dir = tempfile::tempdir().unwrap();
     let decider = &mut decider_after(dir.path(), [plain(), join(), produce(1, 0), plain()]).await;
     let segment = |base| SegmentInfo::new(Offset(base)..Offset(base + 1), 1, 1);
-    let trim = Request::Trim {
+    let trim = Request::Remove {
         log: log(),
+        kind: RemovalKind::Retention,
         before: Offset(3),
         segments: (0..3).map(segment).collect(),
-        is_requested: false,
     };
     assert!(matches!(decider.decide(&trim).await, Outcome::Trimmed(Offset(1))));
     decider.decide(&end(TransactionOutcome::Abort)).await;
