@@ -11,7 +11,6 @@ use tonic_types::StatusExt;
 use super::consume::Records;
 use super::log_service::LogService;
 use super::response_memory::ResponseMemory;
-use super::status::status;
 use super::target;
 use crate::error::StableCode;
 use crate::log::copies::backup::kept_ids::KeptId;
@@ -42,17 +41,17 @@ pub(super) async fn catalog(
     let only = &request.get_ref().only;
     let only =
         (!only.is_empty()).then(|| target::log_name(&service.admission, only)).transpose()?;
-    let logs = service.logs.set().map_err(|error| status(&error))?;
+    let logs = service.logs.set()?;
     if !request.get_ref().deleted_among.is_empty() {
         // Ids are random, so the caller learns only about logs that it has once been shown.
         let ids = request.get_ref().deleted_among.iter().filter_map(|id| LogId::parse(id));
-        let deleted = logs.deleted_among(ids.collect()).await.map_err(|error| status(&error))?;
+        let deleted = logs.deleted_among(ids.collect()).await?;
         let deleted_log_ids = deleted.iter().map(LogId::to_string).collect();
         let part = v1::CatalogPart { deleted_log_ids, ..Default::default() };
         return Ok(Box::pin(stream::iter([Ok(part)])));
     }
 
-    let (stable, catalog) = logs.cut_for_client().await.map_err(|error| status(&error))?;
+    let (stable, catalog) = logs.cut_for_client().await?;
     let allows_columns = logs.backend.may_store(StoredFeature::ColumnBlocks);
     let with_summaries = request.get_ref().with_summaries;
     let wants_ids = request.get_ref().with_transactional_ids;
@@ -170,7 +169,7 @@ async fn permitted<T>(
     need: Need,
 ) -> Result<(LogName, LogHandle), Status> {
     let (name, id) = target::named(&service.admission, &target::caller(request), log, need)?;
-    let log = service.logs.get(&name, id).await.map_err(|error| status(&error))?;
+    let log = service.logs.get(&name, id).await?;
     Ok((name, log))
 }
 
@@ -181,9 +180,9 @@ pub(super) async fn outcomes(
     let message = request.get_ref();
     let (_, log) = permitted(service, &request, (&message.log, &message.log_id), BACKUP).await?;
     // The caller may have got the log's end from another node, and this one has to be at least as far.
-    log.latest_info().await.map_err(|error| status(&error))?;
-    let outcomes = ResponseMemory::of(&request)?.read(|| log.outcomes(), Vec::len).await;
-    Ok(v1::GetOutcomesResponse { outcomes: outcomes.map_err(|error| status(&error))?.into() })
+    log.latest_info().await?;
+    let outcomes = ResponseMemory::of(&request)?.read(|| log.outcomes(), Vec::len).await?;
+    Ok(v1::GetOutcomesResponse { outcomes: outcomes.into() })
 }
 
 pub(super) async fn frames(
@@ -211,8 +210,8 @@ pub(super) async fn frames(
         Ok((frames, table))
     };
     let memory = ResponseMemory::of(&request)?;
-    let read = memory.read(read, |(frames, table)| frames.bytes.len() + table.len()).await;
-    let (frames, table) = read.map_err(|error| status(&error))?;
+    let (frames, table) =
+        memory.read(read, |(frames, table)| frames.bytes.len() + table.len()).await?;
     check_accepted(&name, &frames, message)?;
 
     Ok(v1::ReadFramesResponse {
@@ -235,7 +234,7 @@ pub(super) async fn frames(
 }
 
 async fn missing_files(log: &LogHandle) -> Result<v1::ReadFramesResponse, Status> {
-    let missing = log.missing_files().await.map_err(|error| status(&error))?;
+    let missing = log.missing_files().await?;
     let bounds = missing.offsets.iter().flat_map(|offsets| [offsets.start.0, offsets.end.0]);
     Ok(v1::ReadFramesResponse {
         missing_offsets: bounds.collect(),

@@ -2,8 +2,6 @@
 
 use tonic::{Request, Response, Status};
 
-use super::status::of_denial;
-use super::status::status;
 use super::target;
 use crate::server::admission::{Action, Need};
 use crate::service::audit::Event;
@@ -16,24 +14,19 @@ pub(super) async fn ask(
     action: BucketAction,
 ) -> Result<Response<v1::BucketStatus>, Status> {
     if action != BucketAction::Status {
-        target::caller(&request)
-            .require_for_all(Need::InFile(Action::Admin))
-            .map_err(|refusal| of_denial(&refusal))?;
+        target::caller(&request).require_for_all(Need::InFile(Action::Admin))?;
     }
     let asked = async { logs.set()?.backend.ask_bucket(action).await };
     let event = (action == BucketAction::TakeOver).then(Event::bucket_taken_over);
     let asked = target::actor(&request).record(event, asked).await;
-    Ok(Response::new(asked.map_err(|error| status(&error))?.into()))
+    Ok(Response::new(asked?.into()))
 }
 
 pub(super) async fn preview_takeover(
     logs: &LogRegistry,
     request: Request<v1::BucketRequest>,
 ) -> Result<Response<v1::TakeOverPreview>, Status> {
-    target::caller(&request)
-        .require_for_all(Need::InFile(Action::Admin))
-        .map_err(|refusal| of_denial(&refusal))?;
-    let previewed = async { logs.set()?.preview_takeover().await };
-    let effects = previewed.await.map_err(|error| status(&error))?;
+    target::caller(&request).require_for_all(Need::InFile(Action::Admin))?;
+    let effects = logs.set()?.preview_takeover().await?;
     Ok(Response::new(v1::TakeOverPreview { effects }))
 }

@@ -32,7 +32,7 @@ impl Cluster for ClusterService {
             let hint = "`proglog info` with --server, or the method `GetLog`, describes it";
             with_code(&StableCode::NoCluster, message, hint)
         };
-        let log = self.logs.default_log().map_err(|starting| status(&starting))?;
+        let log = self.logs.default_log()?;
         let cluster = log.backend.cluster().ok_or_else(not_replicated)?;
         Ok(Response::new(cluster.into()))
     }
@@ -49,7 +49,7 @@ impl Cluster for ClusterService {
                 "set one of its fields",
             )
         })?;
-        let log = self.logs.default_log().map_err(|starting| status(&starting))?;
+        let log = self.logs.default_log()?;
         // Clients fail over to another node after this status.
         if let Some(refusal) =
             log.info().refusal.filter(|error| error.code == StableCode::TakesNoPart)

@@ -2,14 +2,12 @@
 
 use tonic::{Request, Status};
 
-use super::status::of_denial;
-use super::status::status;
 use super::status::with_code;
 use super::target;
 use crate::error::StableCode;
 use crate::log::{Offset, ResetOptions, ResetTo};
 use crate::server::admission::{Admission, Need};
-use crate::service::{LogRegistry, Logs};
+use crate::service::LogRegistry;
 use crate::wire::v1::{self, reset_group_offsets_request::To, reset_group_request};
 
 pub(super) async fn list(
@@ -18,8 +16,8 @@ pub(super) async fn list(
 ) -> Result<v1::ListGroupsResponse, Status> {
     let caller = target::caller(&request);
     let v1::ListGroupsRequest { after, limit } = request.into_inner();
-    let page = set(logs)?.list_groups(after, (limit > 0).then_some(limit.into()), caller).await;
-    let (groups, next_after) = page.map_err(|error| status(&error))?;
+    let limit = (limit > 0).then_some(limit.into());
+    let (groups, next_after) = logs.set()?.list_groups(after, limit, caller).await?;
     Ok(v1::ListGroupsResponse {
         groups: groups.into_iter().map(Into::into).collect(),
         next_after: next_after.unwrap_or_default(),
@@ -32,8 +30,8 @@ pub(super) async fn get(
 ) -> Result<v1::Group, Status> {
     let caller = target::caller(&request);
     let group = request.into_inner().group;
-    caller.require_group(&group, Need::SeeGroup).map_err(|refusal| of_denial(&refusal))?;
-    Ok(set(logs)?.describe_group(group, caller).await.map_err(|error| status(&error))?.into())
+    caller.require_group(&group, Need::SeeGroup)?;
+    Ok(logs.set()?.describe_group(group, caller).await?.into())
 }
 
 /// The request of `ResetGroupOffsets` that means the same.
@@ -55,7 +53,7 @@ pub(super) async fn reset(
     let changes = target::changes(logs, &request);
     let v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition } =
         request.into_inner();
-    let topic = admission.log_name(&topic).map_err(|error| status(&error))?;
+    let topic = admission.log_name(&topic)?;
     let to = match to {
         Some(To::Start(true)) => ResetTo::Start,
         Some(To::End(true)) => ResetTo::End,
@@ -89,11 +87,7 @@ pub(super) async fn delete_offsets(
 ) -> Result<v1::DeleteGroupResponse, Status> {
     let changes = target::changes(logs, &request);
     let v1::DeleteGroupOffsetsRequest { group, topic, force } = request.into_inner();
-    let topic = admission.log_name(&topic).map_err(|error| status(&error))?;
+    let topic = admission.log_name(&topic)?;
     changes.delete_group_offsets(&group, &topic, force).await?;
     Ok(v1::DeleteGroupResponse {})
-}
-
-fn set(logs: &LogRegistry) -> Result<&Logs, Status> {
-    logs.set().map_err(|error| status(&error))
 }

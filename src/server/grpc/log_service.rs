@@ -72,7 +72,7 @@ impl LogService {
             }
             SubmitError::Service(error) => status(&error),
         })?;
-        Ok((pending.receipt().await.map_err(|error| status(&error))?, n_expired))
+        Ok((pending.receipt().await?, n_expired))
     }
 
     fn source<T>(&self, log: LogHandle, request: &Request<T>) -> Result<LogSource, Status> {
@@ -152,8 +152,7 @@ impl v1::log_server::Log for LogService {
         let log = target::log(&self.logs, &request).await?;
         let memory = ResponseMemory::of(&request)?;
         let offset = Offset(request.into_inner().offset);
-        let found = memory.read(|| log.read(offset), Record::memory_bytes).await;
-        let record = found.map_err(|error| status(&error))?;
+        let record = memory.read(|| log.read(offset), Record::memory_bytes).await?;
         Ok(with_summary(Some(offset), v1::ConsumeResponse { record: Some(record.into()) }))
     }
 
@@ -176,10 +175,8 @@ impl v1::log_server::Log for LogService {
         let source = self.source(log, &request)?;
         let long = request.get_ref().follow.then(|| LongCall::of(&request)).transpose()?;
         let filter = consume::filter_of(request.get_ref())?;
-        let filter_memory =
-            self.filter_budget.reserve(filter.as_ref()).map_err(|error| status(&error))?;
-        let records = consume::in_batches(source, request.get_ref(), filter, filter_memory).await;
-        let records = records.map_err(|error| status(&error))?;
+        let filter_memory = self.filter_budget.reserve(filter.as_ref())?;
+        let records = consume::in_batches(source, request.get_ref(), filter, filter_memory).await?;
         Ok(Response::new(match long {
             Some(long) => Box::pin(long.track(records)),
             None => records,
@@ -229,10 +226,9 @@ impl v1::log_server::Log for LogService {
             ));
         }
         if !is_unconfirmed {
-            log.latest_info().await.map_err(|error| status(&error))?;
+            log.latest_info().await?;
         }
-        let described = describe(&log, &times).await;
-        let mut response = with_summary(None, described.map_err(|error| status(&error))?);
+        let mut response = with_summary(None, describe(&log, &times).await?);
         if is_unconfirmed {
             response.metadata_mut().insert(UNCONFIRMED, MetadataValue::from_static("true"));
         }

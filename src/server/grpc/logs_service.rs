@@ -5,7 +5,6 @@ use tonic::{Request, Response, Status, Streaming};
 use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
-use super::status::of_denial;
 use super::status::status;
 use super::status::with_code;
 use super::{backups, bucket, groups, restore, target, transactions};
@@ -15,21 +14,17 @@ use crate::log::{
 };
 use crate::server::admission::Need;
 use crate::server::changes::{CURSORS, Changes};
-use crate::service::{self, BucketAction, ServiceError};
+use crate::service::{BucketAction, ServiceError};
 use crate::wire::v1::log_server::Log;
 use crate::wire::v1::{self, cursor_update};
 
 type Responded<T> = Result<Response<T>, Status>;
 
 fn respond<T, M>(result: Result<T, ServiceError>, message: impl FnOnce(T) -> M) -> Responded<M> {
-    result.map(message).map(Response::new).map_err(|error| status(&error))
+    Ok(Response::new(message(result?)))
 }
 
 impl LogService {
-    fn set(&self) -> Result<&service::Logs, Status> {
-        self.logs.set().map_err(|error| status(&error))
-    }
-
     /// The name and the id of the log that a message names.
     fn named(&self, name: &str, id: &str) -> Result<(LogName, Option<LogId>), Status> {
         Ok((target::log_name(&self.admission, name)?, target::log_id(id)?))
@@ -166,8 +161,8 @@ impl v1::logs_server::Logs for LogService {
             self.logs.page(after, limit, move |name| caller.may_see(name)).await
         } else {
             let name = target::log_name(&self.admission, &only)?;
-            caller.require(&name, Need::SeeTopic).map_err(|refusal| of_denial(&refusal))?;
-            self.set()?.describe(&name, None).await.map(|log| (vec![log], None))
+            caller.require(&name, Need::SeeTopic)?;
+            self.logs.set()?.describe(&name, None).await.map(|log| (vec![log], None))
         };
         respond(page, |(logs, next_after)| v1::ListLogsResponse {
             server_settings: self.logs.set().ok().map(|set| set.server_settings().into()),
@@ -209,10 +204,8 @@ impl v1::logs_server::Logs for LogService {
 
     async fn get_topic(&self, request: Request<v1::GetTopicRequest>) -> Responded<v1::Topic> {
         let name = target::log_name(&self.admission, &request.get_ref().topic)?;
-        target::caller(&request)
-            .require(&name, Need::SeeTopic)
-            .map_err(|refusal| of_denial(&refusal))?;
-        respond(self.set()?.topic(&name).await, Into::into)
+        target::caller(&request).require(&name, Need::SeeTopic)?;
+        respond(self.logs.set()?.topic(&name).await, Into::into)
     }
 
     async fn list_topics(
@@ -223,7 +216,7 @@ impl v1::logs_server::Logs for LogService {
         let v1::ListTopicsRequest { after, limit } = request.into_inner();
         let after = page_start(&after)?;
         let limit = (limit > 0).then_some(limit.into());
-        let page = self.set()?.topics(after, limit, move |name| caller.may_see(name)).await;
+        let page = self.logs.set()?.topics(after, limit, move |name| caller.may_see(name)).await;
         respond(page, |(topics, next_after)| v1::ListTopicsResponse {
             topics: topics.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
@@ -234,42 +227,42 @@ impl v1::logs_server::Logs for LogService {
         &self,
         request: Request<v1::RestoreRequest>,
     ) -> Responded<v1::BeginRestoreResponse> {
-        restore::begin(self.set()?, &self.admission, request).await.map(Response::new)
+        restore::begin(self.logs.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn append_to_restore(
         &self,
         request: Request<v1::RestoreChunk>,
     ) -> Responded<v1::RestoreResponse> {
-        restore::append(self.set()?, &self.admission, request).await.map(Response::new)
+        restore::append(self.logs.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn publish_restore(
         &self,
         request: Request<v1::RestoreRequest>,
     ) -> Responded<v1::RestoreResponse> {
-        restore::publish(self.set()?, &self.admission, request).await.map(Response::new)
+        restore::publish(self.logs.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn replace_topics(
         &self,
         request: Request<v1::ReplaceTopicsRequest>,
     ) -> Responded<v1::RestoreResponse> {
-        restore::replace(self.set()?, &self.admission, request).await.map(Response::new)
+        restore::replace(self.logs.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn cancel_restore(
         &self,
         request: Request<v1::CancelRestoreRequest>,
     ) -> Responded<v1::RestoreResponse> {
-        restore::cancel(self.set()?, &self.admission, request).await.map(Response::new)
+        restore::cancel(self.logs.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn check_restore(
         &self,
         request: Request<v1::RestoreRequest>,
     ) -> Responded<v1::CheckRestoreResponse> {
-        restore::check(self.set()?, &self.logs.vitals.producers, &self.admission, request)
+        restore::check(self.logs.set()?, &self.logs.vitals.producers, &self.admission, request)
             .await
             .map(Response::new)
     }
@@ -321,8 +314,8 @@ impl v1::logs_server::Logs for LogService {
         let log = (&*message.log, &*message.log_id);
         let (name, id) = target::named(&self.admission, &target::caller(&request), log, CURSORS)?;
         let only = Some(message.only.clone()).filter(|only| !only.is_empty());
-        respond(self.set()?.cursors(&name, id, only).await, |cursors| v1::ListCursorsResponse {
-            cursors: cursors.into_iter().map(Into::into).collect(),
+        respond(self.logs.set()?.cursors(&name, id, only).await, |cursors| {
+            v1::ListCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }
         })
     }
 
@@ -370,7 +363,7 @@ impl v1::logs_server::Logs for LogService {
         &self,
         request: Request<v1::ListTransactionsRequest>,
     ) -> Responded<v1::ListTransactionsResponse> {
-        respond(transactions::list(self.set()?, request).await, |page| page)
+        respond(transactions::list(self.logs.set()?, request).await, |page| page)
     }
 
     async fn abort_transaction(
@@ -384,7 +377,7 @@ impl v1::logs_server::Logs for LogService {
         &self,
         _: Request<v1::GetRollbackRequest>,
     ) -> Responded<v1::GetRollbackResponse> {
-        respond(self.set()?.rollback_status().await, |rollback| v1::GetRollbackResponse {
+        respond(self.logs.set()?.rollback_status().await, |rollback| v1::GetRollbackResponse {
             version: rollback.version,
             obstacles: rollback.obstacles,
             new_formats: rollback.new_formats == Some(true),
@@ -396,7 +389,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::GetHealthRequest>,
     ) -> Responded<v1::GetHealthResponse> {
         let caller = target::caller(&request);
-        let mut restores = self.set()?.unfinished_restores().await;
+        let mut restores = self.logs.set()?.unfinished_restores().await;
         restores.retain(|(topic, _)| caller.may_see(topic));
         let restore = |(topic, size_bytes): (LogName, u64)| v1::UnfinishedRestore {
             topic: topic.to_string(),
@@ -404,7 +397,7 @@ impl v1::logs_server::Logs for LogService {
         };
         Ok(Response::new(v1::GetHealthResponse {
             restores: restores.into_iter().map(restore).collect(),
-            nodes: self.set()?.backend.health_of_nodes(),
+            nodes: self.logs.set()?.backend.health_of_nodes(),
             server: self.logs.vitals.report(0),
             problems: self.logs.vitals.problems_without_damage(),
             damage: self.logs.vitals.damage(|name| caller.may_see(name)),

@@ -247,7 +247,7 @@ where
         if let Some(data) = frame.data_ref().filter(|data| !data.is_empty()) {
             self.reserve(data)?;
             if let Some(lease) = &mut self.lease {
-                lease.renew().map_err(|refusal| of_denial(&refusal))?;
+                lease.renew()?;
             }
         }
         Poll::Ready(Some(Ok(frame)))

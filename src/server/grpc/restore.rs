@@ -2,7 +2,6 @@
 
 use tonic::{Request, Status};
 
-use super::status::of_denial;
 use super::status::status;
 use super::target;
 use crate::log::copies::restore::{RestoreStep, RestoredLog};
@@ -21,7 +20,7 @@ pub(super) async fn begin(
     let logs = permitted_logs(admission, &request)?;
     let event = Event::restore_begun(&topic_names(&logs));
     let begun = set.begin_restore(logs, request.get_ref().accept_loss);
-    let ids = target::actor(&request).record(event, begun).await.map_err(|error| status(&error))?;
+    let ids = target::actor(&request).record(event, begun).await?;
     Ok(v1::BeginRestoreResponse {
         log_ids: ids.iter().map(ToString::to_string).collect(),
         retain_bytes: set.backend.default_retention().max_bytes,
@@ -35,9 +34,7 @@ pub(super) async fn check(
     request: Request<v1::RestoreRequest>,
 ) -> Result<v1::CheckRestoreResponse, Status> {
     let logs = permitted_logs(admission, &request)?;
-    set.check_restore(logs, request.get_ref().accept_loss, producers)
-        .await
-        .map_err(|error| status(&error))
+    Ok(set.check_restore(logs, request.get_ref().accept_loss, producers).await?)
 }
 
 /// A server without named logs has no `set`. Only a caller with the permissions learns that.
@@ -47,7 +44,7 @@ pub(super) async fn append(
     request: Request<v1::RestoreChunk>,
 ) -> Result<v1::RestoreResponse, Status> {
     require(admission, &target::caller(&request), &request.get_ref().log)?;
-    set.append_chunk(request.into_inner()).await.map_err(|error| status(&error))?;
+    set.append_chunk(request.into_inner()).await?;
     Ok(v1::RestoreResponse {})
 }
 
@@ -59,7 +56,7 @@ pub(super) async fn publish(
     let logs = permitted_logs(admission, &request)?;
     let event = Event::topics_restored(&topic_names(&logs));
     let published = set.backend.restore(RestoreStep::Publish(logs));
-    target::actor(&request).record(event, published).await.map_err(|error| status(&error))?;
+    target::actor(&request).record(event, published).await?;
     Ok(v1::RestoreResponse {})
 }
 
@@ -74,7 +71,7 @@ pub(super) async fn replace(
     swap.successors.iter_mut().try_for_each(|log| permit(admission, &caller, &mut log.entry))?;
     let event = Event::topics_replaced(&topic_names(&swap.restored()));
     let replaced = set.backend.restore(RestoreStep::Swap(swap));
-    target::actor(&request).record(event, replaced).await.map_err(|error| status(&error))?;
+    target::actor(&request).record(event, replaced).await?;
     Ok(v1::RestoreResponse {})
 }
 
@@ -91,7 +88,7 @@ pub(super) async fn cancel(
     }
     let event = Event::restore_cancelled(&names.join(","));
     let cancelled = set.backend.restore(RestoreStep::Cancel(topics));
-    target::actor(&request).record(event, cancelled).await.map_err(|error| status(&error))?;
+    target::actor(&request).record(event, cancelled).await?;
     Ok(v1::RestoreResponse {})
 }
 
@@ -116,7 +113,7 @@ fn permit(admission: &Admission, caller: &Caller, entry: &mut LogEntry) -> Resul
     require(admission, caller, entry.name.as_str())?;
     let on_group = Need::InFile(Action::Consume);
     for cursor in entry.cursors().filter(|cursor| cursor.is_group) {
-        caller.require_group(&cursor.name, on_group).map_err(|refusal| of_denial(&refusal))?;
+        caller.require_group(&cursor.name, on_group)?;
     }
     // As in SetCursors, a group doesn't start from a cursor of somebody who may not use that group.
     *entry = entry.with_cursors(entry.cursors().map(|cursor| Cursor {

@@ -28,6 +28,18 @@ pub(super) fn of_denial(denial: &AccessError) -> Status {
     with_code(&denial.code(), &denial.to_string(), denial.hint())
 }
 
+impl From<ServiceError> for Status {
+    fn from(error: ServiceError) -> Status {
+        status(&error)
+    }
+}
+
+impl From<AccessError> for Status {
+    fn from(denial: AccessError) -> Status {
+        of_denial(&denial)
+    }
+}
+
 impl From<ChangeError> for Status {
     fn from(error: ChangeError) -> Status {
         match error {

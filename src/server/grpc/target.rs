@@ -3,7 +3,6 @@
 use hyper::header::{HeaderName, HeaderValue};
 use tonic::{Request, Status};
 
-use super::status::of_denial;
 use super::status::status;
 use super::status::with_code;
 use crate::error::StableCode;
@@ -61,16 +60,12 @@ pub(super) fn named(
     need: Need,
 ) -> Result<(LogName, Option<LogId>), Status> {
     let name = log_name(admission, name)?;
-    caller.require(&name, need).map_err(|refusal| of_denial(&refusal))?;
+    caller.require(&name, need)?;
     Ok((name, log_id(id)?))
 }
 
 pub(super) fn log_name(admission: &Admission, name: &str) -> Result<LogName, Status> {
-    if name.is_empty() {
-        Ok(LogName::default())
-    } else {
-        admission.log_name(name).map_err(|error| status(&error))
-    }
+    Ok(if name.is_empty() { LogName::default() } else { admission.log_name(name)? })
 }
 
 pub(super) fn log_id(id: &str) -> Result<Option<LogId>, Status> {

@@ -3,8 +3,6 @@
 use tokio::task::spawn_blocking;
 use tonic::{Request, Status};
 
-use super::status::of_denial;
-use super::status::status;
 use super::target;
 use crate::log::Catalog;
 use crate::server::admission::{Action, Caller, Need};
@@ -59,10 +57,8 @@ pub(super) async fn abort(
     request: Request<v1::AbortTransactionRequest>,
 ) -> Result<v1::AbortTransactionResponse, Status> {
     let id = &request.get_ref().id;
-    let permitted = target::caller(&request).require_transaction(id, Need::InFile(Action::Admin));
-    permitted.map_err(|refusal| of_denial(&refusal))?;
+    target::caller(&request).require_transaction(id, Need::InFile(Action::Admin))?;
     let aborted = async { logs.set()?.abort_transaction(id).await };
-    let aborted = target::actor(&request).record(Event::transaction_aborted(id), aborted).await;
-    aborted.map_err(|error| status(&error))?;
+    target::actor(&request).record(Event::transaction_aborted(id), aborted).await?;
     Ok(v1::AbortTransactionResponse {})
 }

@@ -16,7 +16,7 @@ use super::json_body;
 use super::logs::PageQuery;
 use super::offset_lookup;
 use crate::log::{LogSummary, TopicSummary};
-use crate::server::admission::{Caller, Denial, Need};
+use crate::server::admission::{Caller, Need};
 use crate::service::ServiceError;
 use crate::text::forecast::{Forecast, Proposal};
 use crate::text::offset_spec::OffsetSpec;
@@ -89,7 +89,7 @@ pub(super) async fn list_topics(context: Context, request: Request) -> Result<Re
 pub(super) async fn get_topic(context: Context, request: Request) -> Result<Response, Problem> {
     let Context { app, caller, .. } = context;
     let name = app.admission.log_name(&context::log_name(&request).unwrap_or_default())?;
-    caller.require(&name, Need::SeeTopic).map_err(Denial::from)?;
+    caller.require(&name, Need::SeeTopic)?;
     Query::of(&request, &[])?;
     Ok(whole(&app.logs.set()?.topic_with_size_limits(&name).await?, &caller)?)
 }
@@ -170,7 +170,7 @@ pub(super) async fn forecast(context: Context, request: Request) -> Result<Respo
     let body = json_body::read(&context, request, &[]).await?.0;
     let change = json_body::parse::<TopicSettings>(&body, SETTINGS)?.change();
     let name = context.name();
-    context.caller.require(name, Need::Configure).map_err(Denial::from)?;
+    context.caller.require(name, Need::Configure)?;
     let logs = context.app.logs.set()?;
     let topic = logs.topic(name).await?;
     let proposal = Proposal::new(topic, &name.clone().into(), change, Some(logs.server_settings()));
