@@ -13,13 +13,15 @@ use crate::log::{
 };
 use crate::security::AccessError;
 use crate::service::audit::{Actor, Event};
-use crate::service::{LogRegistry, ServiceError};
+use crate::service::{BucketAction, BucketStatus, LogRegistry, ServiceError};
 
 /// What it takes to use plain cursors.
 pub(super) const CURSORS: Need = Need::InFile(Action::Consume);
 
 /// What it takes to set or release a hold.
 pub(super) const HOLDS: Need = Need::InFile(Action::Admin);
+
+const ADMIN: Need = Need::InFile(Action::Admin);
 
 /// Why a change wasn't made.
 #[derive(Debug, thiserror::Error)]
@@ -70,7 +72,7 @@ impl Changes<'_> {
         // Kafka can delete only a whole topic, so no stored rule allows deleting one of its partitions.
         let catalog = logs.backend.cached_catalog().unwrap_or_default();
         if catalog.topic(name).is_ok_and(|partitions| partitions.len() > 1) {
-            self.caller.require(name, Need::InFile(Action::Admin))?;
+            self.caller.require(name, ADMIN)?;
         }
         self.caller.require_topic_deletion(logs, name)?;
         Ok(self.actor.record(Event::log_deleted(name), logs.delete(name, id)).await?)
@@ -211,6 +213,25 @@ impl Changes<'_> {
         self.require_holds(found.iter().map(|(log, _)| (log, group)).collect()).await?;
         let deleted = logs.delete_group_offsets(group, topic, force);
         Ok(self.actor.record(Event::offsets_deleted(group, topic.as_str()), deleted).await?)
+    }
+
+    pub(super) async fn abort_transaction(&self, id: &str) -> Changed<()> {
+        self.caller.require_transaction(id, ADMIN)?;
+        let aborted = self.logs.set()?.abort_transaction(id);
+        Ok(self.actor.record(Event::transaction_aborted(id), aborted).await?)
+    }
+
+    /// Passes a request to the writer of the bucket. The routes and methods for its status name their own permission.
+    pub(super) async fn ask_bucket(&self, action: BucketAction) -> Changed<BucketStatus> {
+        if action != BucketAction::Status {
+            self.require_bucket()?;
+        }
+        let event = (action == BucketAction::TakeOver).then(Event::bucket_taken_over);
+        Ok(self.actor.record(event, self.logs.set()?.backend.ask_bucket(action)).await?)
+    }
+
+    pub(super) fn require_bucket(&self) -> Changed<()> {
+        Ok(self.caller.require_for_all(ADMIN)?)
     }
 
     fn require_group_deletion(&self, group: &str, force: bool) -> Result<(), AccessError> {

@@ -7,7 +7,7 @@ use super::log_service::LogService;
 use super::produce::Acknowledgements;
 use super::status::status;
 use super::status::with_code;
-use super::{backups, bucket, groups, restore, target, transactions};
+use super::{backups, groups, restore, target, transactions};
 use crate::error::StableCode;
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
@@ -370,7 +370,8 @@ impl v1::logs_server::Logs for LogService {
         &self,
         request: Request<v1::AbortTransactionRequest>,
     ) -> Responded<v1::AbortTransactionResponse> {
-        transactions::abort(&self.logs, request).await.map(Response::new)
+        self.changes(&request).abort_transaction(&request.get_ref().id).await?;
+        Ok(Response::new(v1::AbortTransactionResponse {}))
     }
 
     async fn get_rollback(
@@ -405,35 +406,37 @@ impl v1::logs_server::Logs for LogService {
     }
 
     async fn get_bucket(&self, request: Request<v1::BucketRequest>) -> Responded<v1::BucketStatus> {
-        bucket::ask(&self.logs, request, BucketAction::Status).await
+        Ok(Response::new(self.changes(&request).ask_bucket(BucketAction::Status).await?.into()))
     }
 
     async fn flush_bucket(
         &self,
         request: Request<v1::BucketRequest>,
     ) -> Responded<v1::BucketStatus> {
-        bucket::ask(&self.logs, request, BucketAction::Flush).await
+        Ok(Response::new(self.changes(&request).ask_bucket(BucketAction::Flush).await?.into()))
     }
 
     async fn take_over_bucket(
         &self,
         request: Request<v1::BucketRequest>,
     ) -> Responded<v1::BucketStatus> {
-        bucket::ask(&self.logs, request, BucketAction::TakeOver).await
+        Ok(Response::new(self.changes(&request).ask_bucket(BucketAction::TakeOver).await?.into()))
     }
 
     async fn preview_take_over(
         &self,
         request: Request<v1::BucketRequest>,
     ) -> Responded<v1::TakeOverPreview> {
-        bucket::preview_takeover(&self.logs, request).await
+        self.changes(&request).require_bucket()?;
+        let effects = self.logs.set()?.preview_takeover().await?;
+        Ok(Response::new(v1::TakeOverPreview { effects }))
     }
 
     async fn confirm_bucket(
         &self,
         request: Request<v1::BucketRequest>,
     ) -> Responded<v1::BucketStatus> {
-        bucket::ask(&self.logs, request, BucketAction::Confirm).await
+        Ok(Response::new(self.changes(&request).ask_bucket(BucketAction::Confirm).await?.into()))
     }
 }
 

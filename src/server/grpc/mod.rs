@@ -16,7 +16,6 @@ mod access;
 mod backups;
 mod batch;
 mod batch_stream;
-mod bucket;
 mod call;
 mod call_metrics;
 mod cluster_service;

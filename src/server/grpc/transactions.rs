@@ -1,13 +1,12 @@
-//! The methods of `log.v1.Logs` for transactions, with their permissions.
+//! Lists the transactions that a caller of `log.v1.Logs` may see.
 
 use tokio::task::spawn_blocking;
-use tonic::{Request, Status};
+use tonic::Request;
 
 use super::target;
 use crate::log::Catalog;
-use crate::server::admission::{Action, Caller, Need};
-use crate::service::audit::Event;
-use crate::service::{LogRegistry, Logs, ServiceError};
+use crate::server::admission::{Caller, Need};
+use crate::service::{Logs, ServiceError};
 use crate::text::transaction_summary::TransactionSummary;
 use crate::wire::v1;
 
@@ -50,15 +49,4 @@ fn page(
         page.transactions.push(summary.into());
     }
     page
-}
-
-pub(super) async fn abort(
-    logs: &LogRegistry,
-    request: Request<v1::AbortTransactionRequest>,
-) -> Result<v1::AbortTransactionResponse, Status> {
-    let id = &request.get_ref().id;
-    target::caller(&request).require_transaction(id, Need::InFile(Action::Admin))?;
-    let aborted = async { logs.set()?.abort_transaction(id).await };
-    target::actor(&request).record(Event::transaction_aborted(id), aborted).await?;
-    Ok(v1::AbortTransactionResponse {})
 }

@@ -8,7 +8,6 @@ use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::Query;
 use super::json_body;
-use crate::server::admission::{Action, Need};
 use crate::service::{BucketAction, BucketStatus};
 
 /// Show the state of the bucket
@@ -45,11 +44,12 @@ pub(super) async fn bucket_status(context: Context, request: Request) -> Result<
     ),
 )]
 pub(super) async fn flush_bucket(context: Context, request: Request) -> Result<Response, Problem> {
-    context.caller.require_for_all(Need::InFile(Action::Admin))?;
+    // The change checks this, too, but only after the body has been read.
+    context.changes().require_bucket()?;
     json_body::read(&context, request, &[]).await?;
     ask(&context, BucketAction::Flush).await
 }
 
 async fn ask(context: &Context, action: BucketAction) -> Result<Response, Problem> {
-    Ok(document(&context.app.logs.set()?.backend.ask_bucket(action).await?)?)
+    Ok(document(&context.changes().ask_bucket(action).await?)?)
 }
