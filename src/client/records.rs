@@ -44,8 +44,6 @@ pub struct Records {
     /// The last record that was returned. At the start of a tailing stream, the record before its position.
     last_record: Option<RecordFingerprint>,
     options: RecordsOptions,
-    /// Records are skipped until one has reached this time, in Unix microseconds.
-    start_time_us: Option<u64>,
     filter: Option<RecordFilter>,
     /// If the caller accepts frames: the records of the last chunk that came in that form.
     frames: Option<Bytes>,
@@ -71,23 +69,12 @@ impl Records {
             position: from,
             last_record: None,
             options,
-            start_time_us: None,
             filter: None,
             frames: None,
             stream: None,
             backoff,
             is_done: false,
         }
-    }
-
-    /// Skips the records before a time, in Unix microseconds.
-    ///
-    /// [`Client::info`] finds the offset of a time. If no record has reached it yet, that is the end of the log, where
-    /// older records may still be appended: a stream that tails from there needs this.
-    #[must_use]
-    pub fn since(mut self, timestamp_us: u64) -> Records {
-        self.start_time_us = Some(timestamp_us);
-        self
     }
 
     /// Returns only the records that match; the server does the search. A chunk then may have no records, and only
@@ -141,11 +128,7 @@ impl Records {
             let failed = match self.receive().await {
                 Ok(Some(message)) => {
                     self.backoff.reset();
-                    let mut chunk = self.chunk(message)?;
-                    if self.skip_to_start(&mut chunk) || self.filter.is_some() {
-                        return Ok(Some(chunk));
-                    }
-                    continue;
+                    return self.chunk(message).map(Some);
                 }
                 Ok(None) => break,
                 Err(failed) => failed,
@@ -185,7 +168,7 @@ impl Records {
     /// Opens a new stream at the current position, and checks that the server still has the same log.
     async fn open(&mut self) -> Result<OpenStream, AttemptFailure> {
         let request = &v1::ConsumeBatchRequest {
-            accepts_frames: self.frames.is_some() && self.start_time_us.is_none(),
+            accepts_frames: self.frames.is_some(),
             ..request(self.position, &self.options, self.filter.as_ref())
         };
         let open = |connection: Connection| async move {
@@ -259,17 +242,6 @@ impl Records {
             }
             _ => failed,
         }
-    }
-
-    /// Removes the records before the start time, and returns whether anything is left. Timestamps never decrease.
-    fn skip_to_start(&mut self, chunk: &mut Chunk) -> bool {
-        let Some(start_us) = self.start_time_us else { return true };
-        let first = chunk.records.iter().position(|record| record.timestamp_us >= Some(start_us));
-        chunk.records.drain(..first.unwrap_or(chunk.records.len()));
-        if first.is_some() {
-            self.start_time_us = None;
-        }
-        first.is_some() || !chunk.missing.is_empty()
     }
 
     fn chunk(&mut self, message: v1::ConsumeBatchResponse) -> Result<Chunk, ClientError> {

@@ -105,12 +105,6 @@ pub struct TopicRecord {
 }
 
 impl TopicRecord {
-    /// Creates a record that goes to this partition, whatever its key is.
-    #[must_use]
-    pub const fn in_partition(record: NewRecord, partition: u32) -> TopicRecord {
-        TopicRecord { record, partition: Some(partition) }
-    }
-
     /// Whether a partitioner chooses its partition.
     pub(crate) const fn is_placed_by_key(&self) -> bool {
         self.partition.is_none() && self.record.key.is_some()

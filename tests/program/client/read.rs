@@ -101,27 +101,3 @@ async fn records_before_damage_are_read_and_those_after_it_on_demand() {
     assert_eq!(missing.len(), 1);
     assert_eq!(missing[0].offsets, Offset(1)..Offset(2));
 }
-
-#[tokio::test]
-async fn nothing_comes_before_the_start_time_even_over_a_new_connection() {
-    let mut server = Server::start();
-    let client = server.client().await;
-    let at = |value, timestamp_us| {
-        let mut batch = batch(&[value], None);
-        batch.records[0].timestamp_us = Some(timestamp_us);
-        batch
-    };
-    let mut records = client.records(Offset(0), FOLLOW).since(3000);
-    client.append(at("early", 1000)).await.expect("appended");
-    while records.position() == Offset(0) {
-        let next =
-            tokio::time::timeout(std::time::Duration::from_millis(200), records.next_chunk());
-        assert!(next.await.is_err(), "a record came too early");
-    }
-    server.stop().await;
-    server.restart();
-    let client = server.client().await;
-    client.append(at("early", 2999)).await.expect("appended");
-    client.append(at("in time", 3000)).await.expect("appended");
-    assert_eq!(next_values(&mut records, 1).await, ["in time"]);
-}

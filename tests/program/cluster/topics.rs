@@ -118,8 +118,12 @@ async fn a_producer_checks_the_keys_follows_growth_and_reports_each_partition() 
         "partitioner_mismatch"
     );
 
-    let records =
-        || [0, 6].map(|partition| TopicRecord::in_partition(NewRecord::new("too long"), partition));
+    let in_partition = |partition| {
+        let mut record = TopicRecord::from(NewRecord::new("too long"));
+        record.partition = Some(partition);
+        record
+    };
+    let records = || [0, 6].map(in_partition);
     let beyond = producer.append(records()).await.expect_err("six partitions");
     assert_eq!((beyond.error.code(), beyond.stored.len()), ("no_such_partition", 0));
     client.grow_topic(&name, 7).await.expect("grown");
