@@ -10,7 +10,8 @@ use super::checking::dump::{DumpedEntry, dump_numbered_index};
 use super::checking::dump_blocks::dump_blocks_of;
 use super::checking::repair::plan_in;
 use super::segment::pack::writer::PackLayout;
-use super::{LogConfig, LogError, LogName, LogSet, Offset, PackOptions};
+use super::single::writing::batch::Origin;
+use super::{Append, Appended, Log, LogConfig, LogError, LogName, LogSet, Offset, PackOptions};
 
 pub use super::base::system::fs;
 pub use super::base::types::DEFAULT_MAX_RECORD_BYTES;
@@ -21,6 +22,22 @@ pub use super::checking::repair::repair_on;
 pub use super::checking::repair_plan::Plan;
 pub use super::checking::verify::verify_on;
 pub use super::node::wal as member;
+
+impl Log {
+    /// [`Log::append_with`], for batches that are at hand.
+    pub(crate) fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
+        self.append_with(&mut <_>::default(), |group| {
+            for batch in batches {
+                group.add(
+                    batch.records.iter(),
+                    batch.expected_offset,
+                    batch.term,
+                    Origin::default(),
+                );
+            }
+        })
+    }
+}
 
 /// Calls `on_entry` for each entry of all segments, or of the one with base offset `only`.
 pub fn dump_index(

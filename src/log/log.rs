@@ -183,22 +183,8 @@ impl Log {
         }
     }
 
-    /// Appends independent batches with one write and one sync. Returns one result for each, in
-    /// order, with the errors of [`Log::append`].
-    pub(crate) fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
-        if let Err(error) = self.reject_backup() {
-            return batches.iter().map(|_| Err(error.clone())).collect();
-        }
-        let results = self.group_commit.append_group(batches);
-        self.tailing_readers.wake_all();
-        if results.iter().any(Result::is_ok) {
-            self.remove_copy_time();
-        }
-        results
-    }
-
-    /// Like [`Log::append_group`], for the batches that `fill` adds. They are encoded in `buffer`, so that a thousand
-    /// open logs don't keep one each.
+    /// Appends the independent batches that `fill` adds, with one write and one sync. Returns one result for each, in
+    /// order. They are encoded in `buffer`, so that a thousand open logs don't keep one each.
     pub(crate) fn append_with(
         &self,
         buffer: &mut WriteBuffer,

@@ -6,7 +6,7 @@
 //! the next combiner, which writes the whole queue.
 //!
 //! [`GroupCommit::append`] is for programs whose threads append one batch each.
-//! [`GroupCommit::append_group`] is for a caller that has gathered batches itself: it writes them without the queue.
+//! A caller that has gathered batches itself takes [`GroupCommit::writer`], and writes them without the queue.
 //!
 //! Invariants
 //! - While there is no combiner, the queue is empty.
@@ -70,18 +70,6 @@ impl GroupCommit {
             Some(ticket) => self.wait_for_result(&ticket),
             None => self.write_own(batch),
         }
-    }
-
-    /// Appends batches that the caller has gathered, with one write and one sync. Returns the
-    /// result of each, in order. They don't enter the queue, so the bound on its bytes doesn't
-    /// apply to them.
-    pub(in crate::log) fn append_group(&self, batches: &[Append<'_>]) -> Vec<AppendResult> {
-        let mut writer = self.writer();
-        let mut group = WriteGroup::new(&mut writer);
-        for batch in batches {
-            group.add(batch.records.iter(), batch.expected_offset, batch.term, Origin::default());
-        }
-        group.finish()
     }
 
     /// Syncs all records that were written before the call, if there are any. Appends continue meanwhile. After a
