@@ -52,7 +52,7 @@ pub(super) async fn catalog(
     }
 
     let (stable, catalog) = logs.cut_for_client().await?;
-    let allows_columns = logs.backend.may_store(StoredFeature::ColumnBlocks);
+    let allows_columns = logs.backend.table().may_store(StoredFeature::ColumnBlocks);
     let with_summaries = request.get_ref().with_summaries;
     let wants_ids = request.get_ref().with_transactional_ids;
     let ids = wants_ids.then(|| id_parts(Arc::clone(&catalog), target::caller(&request)));

@@ -37,7 +37,6 @@ pub(super) async fn check(
     Ok(set.check_restore(logs, request.get_ref().accept_loss, producers).await?)
 }
 
-/// A server without named logs has no `set`. Only a caller with the permissions learns that.
 pub(super) async fn append(
     set: &Logs,
     admission: &Admission,

@@ -38,11 +38,6 @@ pub(crate) trait Backend: Send + Sync {
 
     fn limits(&self) -> Limits;
 
-    /// Whether a feature may be stored; see [`LogTable::may_write_formats_of`].
-    fn may_store(&self, feature: StoredFeature) -> bool {
-        feature.gate().is_none() || self.table().may_store(feature)
-    }
-
     /// The retention of logs without settings of their own.
     fn default_retention(&self) -> Retention;
 
@@ -111,7 +106,7 @@ pub(crate) trait Backend: Send + Sync {
     fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()>;
 
     /// Raises a log's start offset to `before` durably, as far as holds and open transactions allow, and returns the
-    /// new one. While an exact start may not be stored, it only removes whole segments. Needs this server to lead.
+    /// new one. Needs this server to lead.
     fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset>;
 
     /// Evicts the segments that lie wholly below an offset, whatever cursors hold. The catalog gets the log's start

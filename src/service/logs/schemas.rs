@@ -10,7 +10,6 @@ use tokio::task::spawn_blocking;
 
 use super::schema_topic::{Schemas, Snapshot};
 use crate::decoding::{Decoded, Embedding, Part, Side, Style, Subjects};
-use crate::error::StableCode;
 use crate::log::LogName;
 use crate::service::{Record, ServiceError};
 use crate::text::decoded_record::framed;
@@ -54,7 +53,7 @@ impl Decoder {
         }
         // Trouble in the topic of schemas must not make other topics unreadable.
         let read = self.schemas.read_confirmed().await;
-        let is_behind = read.as_ref().is_err_and(|error| error.code != StableCode::UpgradeNeeded);
+        let is_behind = read.is_err();
         let snapshot = read.unwrap_or_else(|_| self.schemas.latest());
         // Anyone who may produce can write any id into a record, and would learn that schema from the result.
         let subjects =

@@ -391,7 +391,7 @@ pub enum LogError {
     /// A batch of an idempotent producer is rejected.
     #[error(transparent)]
     Producer(#[from] ProducerError),
-    /// The log has no named logs, cursors or producers, or a node of its cluster isn't known to support the request.
+    /// A node of the cluster isn't known to support the request.
     #[error(
         "this server is too old for this request or has only the default log, or a node of its cluster is too old or \
          hasn't reported its version: nothing was done"

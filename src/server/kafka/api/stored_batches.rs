@@ -52,11 +52,9 @@ pub(super) fn wants_uncompressed(
     if !has_enough_records || partition.is_default() {
         return false;
     }
-    let backend = &call.set.backend;
-    let is_topic_suitable = backend.cached_catalog().is_some_and(|catalog| {
+    call.set.backend.cached_catalog().is_some_and(|catalog| {
         catalog.codec(partition).is_none() && !catalog.time_rules(partition).is_append_time
-    });
-    is_topic_suitable && backend.may_store(StoredFeature::of_batch(kind))
+    })
 }
 
 /// Whether the log would take all these records unchanged. If not, they go the usual way, which names the record that

@@ -298,7 +298,7 @@ async fn mark_columns(logs: &Logs) {
     let backend = &logs.backend;
     let feature = StoredFeature::ColumnBlocks;
     if backend.cached_catalog().is_some_and(|catalog| !catalog.uses(feature))
-        && backend.may_store(feature)
+        && backend.table().may_store(feature)
         && let Some(term) = backend.leading_term()
         && let Err(error) = backend.commit_as_leader(term, Change::Use(feature)).await
     {

@@ -91,8 +91,8 @@ impl Base {
             && self.own == self.root.as_ref().map(|it| it.root.current.id)
     }
 
-    /// Gives a catalog its first state of a bucket. That fails while a node is too old, before anything is uploaded.
-    /// A new backup at another URL is announced, too, so that the server recognizes its uploads after a failure.
+    /// Gives a catalog its first state of a bucket, before anything is uploaded. A new backup at another URL is
+    /// announced, too, so that the server recognizes its uploads after a failure.
     pub(super) async fn announce(&self, context: Context<'_>) -> Result<(), ServiceError> {
         let stored =
             context.logs.backend.cached_catalog().and_then(|catalog| catalog.bucket.clone());
