@@ -149,7 +149,20 @@ impl Changes<'_> {
         self.require_groups(foreign.map(|(log, _, update)| (log, &*update.name)).collect()).await?;
         let released = updates.iter().filter(|(_, _, update)| update.hold == Some(false));
         self.require_holds(released.map(|(log, _, update)| (log, &*update.name)).collect()).await?;
-        Ok(self.logs.set_cursors(&self.actor, updates).await?)
+
+        // Only an update that releases a hold or moves a group has an event.
+        let logs = self.logs.set()?;
+        let mut events = Vec::new();
+        if let Some(catalog) = logs.backend.cached_catalog() {
+            for (log, _, update) in &updates {
+                events.extend(Event::of_cursor_update(&catalog, log, update));
+            }
+        }
+        let cursors = logs.set_cursors(updates).await?;
+        for event in events {
+            self.logs.summary.add(&self.actor, event, 1);
+        }
+        Ok(cursors)
     }
 
     pub(super) async fn delete_cursor(

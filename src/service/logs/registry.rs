@@ -6,8 +6,8 @@ use tokio::sync::SetOnce;
 
 use super::expiry::ExpiryCheck;
 use crate::decoding::DEFAULT_TOPIC;
-use crate::log::{CatalogError, CursorStatus, CursorUpdate, LogError, LogId, LogName, LogSummary};
-use crate::service::audit::{Actor, Event, Summary};
+use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
+use crate::service::audit::Summary;
 use crate::service::vitals::Vitals;
 use crate::service::{
     Append, ClusterInfo, LogHandle, Logs, NewRecord, PendingAppend, ProgressNote, Records,
@@ -63,26 +63,6 @@ impl LogRegistry {
 
     pub(crate) fn with_vitals(self, vitals: Arc<Vitals>) -> LogRegistry {
         LogRegistry { vitals, ..self }
-    }
-
-    /// Sets cursors for a client, and leaves a trace if that releases a hold or moves a group.
-    pub(crate) async fn set_cursors(
-        &self,
-        actor: &Actor,
-        updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
-    ) -> Result<Vec<CursorStatus>, ServiceError> {
-        let logs = self.set()?;
-        let mut events = Vec::new();
-        if let Some(catalog) = logs.backend.cached_catalog() {
-            for (log, _, update) in &updates {
-                events.extend(Event::of_cursor_update(&catalog, log, update));
-            }
-        }
-        let cursors = logs.set_cursors(updates).await?;
-        for event in events {
-            self.summary.add(actor, event, 1);
-        }
-        Ok(cursors)
     }
 
     /// Offers the logs of the default log's server. Only the first call counts.
