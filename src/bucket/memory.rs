@@ -15,7 +15,6 @@ use crate::locks::Mutex;
 
 /// What happens to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Fault {
     /// The request succeeds after this time.
     Delay(Duration),

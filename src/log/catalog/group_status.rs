@@ -6,7 +6,6 @@ use crate::log::base::types::{GapList, Offset};
 
 /// A consumer group in a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GroupSummary {
     /// The group's name, which its cursors have, too.
     pub name: String,
@@ -22,7 +21,6 @@ pub struct GroupSummary {
 
 /// A group's lag in all partitions of a topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TopicLag {
     /// The topic's name.
     pub topic: String,
@@ -34,7 +32,6 @@ pub struct TopicLag {
 
 /// A consumer group with its members and offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GroupStatus {
     /// The group as a list shows it.
     pub summary: GroupSummary,
@@ -46,7 +43,6 @@ pub struct GroupStatus {
 
 /// A member of a consumer group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GroupMember {
     /// The member's id.
     pub id: String,
@@ -64,7 +60,6 @@ pub struct GroupMember {
 
 /// The protocol with which a member takes part in its group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum GroupProtocol {
     /// Kafka's original protocol, in which one of the members computes the assignments.
     #[default]
@@ -84,7 +79,6 @@ impl GroupProtocol {
 
 /// A group's position in one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GroupPartition {
     /// The topic's name.
     pub topic: String,
@@ -108,7 +102,6 @@ pub struct GroupPartition {
 
 /// Where a reset moves a group in each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ResetTo {
     /// The first record still kept.
     Start,
@@ -125,7 +118,6 @@ pub enum ResetTo {
 
 /// A request to reset a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ResetOptions {
     /// Where the group is moved.
     pub to: ResetTo,
@@ -139,7 +131,6 @@ pub struct ResetOptions {
 
 /// The result of a reset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GroupReset {
     /// The number of members before the reset.
     pub n_members: u64,
@@ -149,7 +140,6 @@ pub struct GroupReset {
 
 /// A reset in one partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PartitionReset {
     /// The partition's number.
     pub partition: u32,

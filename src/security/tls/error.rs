@@ -78,7 +78,6 @@ pub enum TlsError {
 
 /// Why the handshake with a client failed.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum AcceptError {
     /// The handshake took too long.
     #[error("the TLS handshake wasn't done within {0:?}")]
@@ -93,7 +92,6 @@ pub enum AcceptError {
 
 /// Why a connection to a server failed.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ConnectError {
     /// The address has no host or no port.
     #[error("`{0}` has no host and port")]
@@ -114,7 +112,6 @@ pub enum ConnectError {
 
 /// Why a verified certificate has no subject.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-#[non_exhaustive]
 pub(crate) enum SubjectError {
     /// The certificate can't be parsed.
     #[error("the client's certificate can't be read")]

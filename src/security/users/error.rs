@@ -9,7 +9,6 @@ use crate::security::syntax::scram::Malformed;
 
 /// A users file that can't be used.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum UsersError {
     /// The file can't be read, or others can read it.
     #[error(transparent)]

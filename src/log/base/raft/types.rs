@@ -4,7 +4,6 @@ use crate::log::base::types::{EntryId, Offset};
 
 /// The content of an entry that holds no records. The log doesn't look into the bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Control {
     /// A no-op: a new leader commits it to learn the commit index.
     Blank,

@@ -96,7 +96,6 @@ pub struct Packed {
 
 /// How far a pass has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub(crate) struct PackProgress {
     /// The bytes of frames that were read.
     pub done_bytes: u64,
