@@ -238,25 +238,36 @@ impl Writer {
         let offset = self.next;
         let term = entry.term;
         let Origin { producer, transaction, .. } = origin;
-        let mut times = self.continued_times();
+        let may_add_time = origin.keeps_times || origin.keeps_arrivals;
         let mut stamp =
             Stamp { offset, term, unsynced, batch, producer, transaction, ..Stamp::default() };
+        self.continue_times();
 
         for record in records {
-            let record = record.borrow();
+            let mut record = record.borrow();
             // Timestamps never go back, so that a record can be found by its time.
             timestamp_us = record.timestamp_us.unwrap_or(now).max(timestamp_us);
             stamp.timestamp_us = Some(timestamp_us);
-            stamp.created_ms = origin.created_ms(record, timestamp_us, now, max_record_bytes);
-            let stored = record.stored_at(timestamp_us);
-            let created_us = stamp.created_ms.map(|ms| ms * 1000).or_else(|| stored.created_us());
-            times.add(timestamp_us, created_us.unwrap_or(timestamp_us).min(timestamp_us));
+            // The first record has the batch's oldest stored time, and only a header can hold an older own time.
+            if stamp.offset == first_offset {
+                self.new_times.add(timestamp_us, timestamp_us);
+            }
+            let stored;
+            if may_add_time || !record.headers.is_empty() {
+                stamp.created_ms = origin.created_ms(record, timestamp_us, now, max_record_bytes);
+                stored = record.stored_at(timestamp_us);
+                record = &stored;
+                let added_us = stamp.created_ms.map(|ms| ms * 1000);
+                if let Some(own_us) = added_us.or_else(|| record.created_us()) {
+                    self.new_times.add(timestamp_us, own_us.min(timestamp_us));
+                }
+            }
             n_more -= 1;
             stamp.batch.has_more = keeps_batches_whole && n_more > 0;
 
             self.buffer.reserve(size.max_frame_bytes());
             self.buffer.add(self.active.base, self.store.end(), stamp.offset, |out| {
-                frame::encode_into(out, &stored, &stamp)
+                frame::encode_into(out, record, &stamp)
             });
 
             stamp.offset = stamp.offset.next();
@@ -266,8 +277,7 @@ impl Writer {
         }
 
         self.next = stamp.offset;
-        times.end = self.next;
-        self.new_times = times;
+        self.new_times.end = self.next;
         self.last_timestamp_us = timestamp_us;
         Ok(self.end_batch(first_offset, transaction))
     }
@@ -299,7 +309,7 @@ impl Writer {
         let frame = stamped.encode(compressed, sections);
         let offsets = batch.offset..batch.end();
         self.buffer.add_stored(self.active.base, self.store.end(), offsets, &frame);
-        self.new_times = self.continued_times();
+        self.continue_times();
         self.next = batch.end();
         self.new_times.end = self.next;
         match times {
@@ -381,7 +391,7 @@ impl Writer {
             self.buffer.add(self.active.base, self.store.end(), record.offset, |out| {
                 frame::encode_again(out, &record, &stamp)
             });
-            self.new_times = self.continued_times();
+            self.continue_times();
             self.new_times.add(record.timestamp_us.unwrap_or(0), record.own_time_us().unwrap_or(0));
             self.next = self.next.next();
             self.new_times.end = self.next;

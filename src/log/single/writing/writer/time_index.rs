@@ -18,10 +18,12 @@ impl Writer {
         self.view.set_time_index(index);
     }
 
-    /// The entry to which the next records are added. It starts again if records were rejected or truncated.
+    /// Prepares the entry to which the next records are added. It starts again if records were rejected or truncated.
     #[inline]
-    pub(super) fn continued_times(&self) -> TimeEntry {
-        if self.new_times.end == self.next { self.new_times } else { TimeEntry::at(self.next) }
+    pub(super) fn continue_times(&mut self) {
+        if self.new_times.end != self.next {
+            self.new_times = TimeEntry::at(self.next);
+        }
     }
 
     /// The index with all new records whose times the writer has seen.
