@@ -18,7 +18,7 @@ use crate::cli::reporting::output::quoted;
 use crate::cli::system::{log_dir, unfinished_copy};
 use crate::cluster::{StoppedServer, parse_name};
 use crate::error::StableCode;
-use crate::log::copies::promotion::Survey;
+use crate::log::copies::promotion::{LogLoss, Survey};
 use crate::log::copies::promotion_plan::{PromotionPlan, PromotionStage};
 use crate::log::fs::DirLock;
 use crate::log::{CatalogReader, Consent, LogError, LogName, LogReader};
@@ -123,10 +123,10 @@ impl Promoter<'_> {
 
     fn preview(&self, has_writer: bool, out: &mut impl Write) -> anyhow::Result<()> {
         if let Some(stage) = self.reader.promotion_stage() {
-            let Survey { plan, short } = self.repeated_survey(stage, None, out)?;
+            let Survey { plan, lost } = self.repeated_survey(stage, None, out)?;
             let report = self.report(&plan, Occasion::Repetition)?;
             report.print(out)?;
-            report.warn_of(&report::shortfalls(&short), self.args.accept_loss);
+            report.warn_of(&report::describe_losses(&lost), self.args.accept_loss);
             return Ok(());
         }
 
@@ -138,10 +138,10 @@ impl Promoter<'_> {
             }
             checked => checked?,
         }
-        let Survey { plan, short } = self.survey(None)?;
+        let Survey { plan, lost } = self.survey(None)?;
         let report = self.report(&plan, Occasion::Preview)?;
         report.print(out)?;
-        report.warn_of(&report.losses(&short), self.args.accept_loss);
+        report.warn_of(&report.losses(&lost), self.args.accept_loss);
         Ok(())
     }
 
@@ -153,8 +153,8 @@ impl Promoter<'_> {
         let lock = self.lock()?;
         let (plan, occasion) = match self.reader.promotion_stage() {
             Some(stage) => {
-                let Survey { plan, short } = self.repeated_survey(stage, Some(&lock), out)?;
-                self.check_consent(&report::shortfalls(&short))?;
+                let Survey { plan, lost } = self.repeated_survey(stage, Some(&lock), out)?;
+                self.check_consent(&report::describe_losses(&lost))?;
                 (plan, Occasion::Repetition)
             }
             None => (self.begin(&lock)?, Occasion::Promotion),
@@ -209,10 +209,10 @@ impl Promoter<'_> {
     /// Repairs the logs that lack segments, so that they reach their known ends again.
     fn mark_missing_as_lost(&self) -> Result<(), Failure> {
         let lock = self.lock()?;
-        let short = match self.reader.promotion_stage() {
+        let lost = match self.reader.promotion_stage() {
             None => {
                 self.check_finished()?;
-                self.survey(Some(&lock))?.short
+                self.survey(Some(&lock))?.lost
             }
             Some(stage @ PromotionStage::Begun) => {
                 let plan = self.reader.stored_plan(stage)?;
@@ -225,8 +225,8 @@ impl Promoter<'_> {
         // A repair of the default log takes that lock itself.
         drop(lock);
 
-        for shortfall @ (log, _) in &short {
-            self.context.warn(&report::shortfall(shortfall));
+        for loss @ LogLoss { log, .. } in &lost {
+            self.context.warn(&report::describe_loss(loss));
             let (repaired, _) = self.reader.repair(log, Consent::AcceptLoss, None)?;
             for step in repaired.done.iter().filter(|step| step.loses_data()) {
                 self.context.warn(&format!("repaired {}: {}", log.name, step.describe()));
@@ -238,8 +238,8 @@ impl Promoter<'_> {
     /// Checks a copy that nobody has begun to promote, and stores its plan.
     fn begin(&self, lock: &DirLock) -> Result<PromotionPlan, Failure> {
         self.check_finished()?;
-        let Survey { plan, short } = self.survey(Some(lock))?;
-        self.check_consent(&self.report(&plan, Occasion::Preview)?.losses(&short))?;
+        let Survey { plan, lost } = self.survey(Some(lock))?;
+        self.check_consent(&self.report(&plan, Occasion::Preview)?.losses(&lost))?;
         self.reader.begin_promotion(&plan, lock)?;
         Ok(plan)
     }
@@ -266,7 +266,7 @@ impl Promoter<'_> {
         let dir = quoted(self.context.root.as_os_str());
         if stage == PromotionStage::Begun {
             self.context.note(&format!("the promotion of {dir} has begun already, with this plan"));
-            return Ok(Survey { short: self.reader.find_lost_since(&plan, lock)?, plan });
+            return Ok(Survey { lost: self.reader.find_lost_since(&plan, lock)?, plan });
         }
 
         if let Err(failure) = self.check_unchanged(&plan, lock) {
@@ -274,7 +274,7 @@ impl Promoter<'_> {
             return Err(failure.into());
         }
         self.context.note(&format!("{dir} was promoted already, with this plan"));
-        Ok(Survey { plan, short: Vec::new() })
+        Ok(Survey { plan, lost: Vec::new() })
     }
 
     /// Fails unless the logs are as a finished promotion has left them. Logs that were used would need new gaps.
@@ -288,7 +288,7 @@ impl Promoter<'_> {
             return Err(Failure::new(StableCode::Promoted, message).hint(hint));
         }
 
-        let losses = report::shortfalls(&self.reader.find_lost_since(plan, lock)?);
+        let losses = report::describe_losses(&self.reader.find_lost_since(plan, lock)?);
         if losses.is_empty() {
             return Ok(());
         }

@@ -15,22 +15,25 @@ use super::promotion_plan::{PlannedLog, PromotionPlan, has_promoted_file, promot
 use super::restore::chunk::MAX_END;
 use crate::log::base::system::dir::BACKUP_ID_FILE;
 use crate::log::base::system::fs::DirLock;
-use crate::log::base::types::{CorruptReason, LogConfig, LogError, LogId, LogName, Offset};
+use crate::log::base::types::{LogConfig, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Catalog, Cursor, LogEntry};
 use crate::log::checking::quarantine::Quarantine;
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::handles::reader::LogReader;
 use crate::log::log::Log;
-use crate::log::single::opening::inventory::Purpose;
 
 /// A log that lacks segments, with the offsets that are missing.
-pub(crate) type Shortfall = (LogEntry, Vec<Range<Offset>>);
+#[derive(Debug)]
+pub(crate) struct LogLoss {
+    pub(crate) log: LogEntry,
+    pub(crate) offsets: Vec<Range<Offset>>,
+}
 
 /// A plan, and what the copy has lost since it was made.
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) plan: PromotionPlan,
-    pub(crate) short: Vec<Shortfall>,
+    pub(crate) lost: Vec<LogLoss>,
 }
 
 /// A log that ends among its deleted offsets continues after them.
@@ -38,26 +41,14 @@ fn end_of(entry: &LogEntry, log: &LogReader) -> Offset {
     log.append_offset().max(entry.deleted_to)
 }
 
-/// Finds the offsets whose segments a log lacks, unless they are deleted anyway. Any other damage is an error.
-/// `lost_end` is what a cursor or a plan proves, which the log itself may not know.
-fn find_shortfall(
+/// What a log's inventory lists as lost, together with `lost_end`. Any other damage is an error.
+fn find_loss(
     entry: &LogEntry,
     log: &LogReader,
     lost_end: Option<Range<Offset>>,
-) -> Result<Option<Shortfall>, LogError> {
-    let mut missing = Vec::new();
-    for damage in log.inventory()?.damage(Purpose::Check) {
-        let CorruptReason::Missing { next } = damage.reason else {
-            return Err(damage.clone().into());
-        };
-        missing.push(damage.offset..next);
-    }
-
-    match (missing.last_mut(), lost_end) {
-        (Some(last), Some(lost)) if lost.start <= last.end => last.end = last.end.max(lost.end),
-        (_, lost) => missing.extend(lost),
-    }
-    Ok((!missing.is_empty()).then(|| (entry.clone(), missing)))
+) -> Result<Option<LogLoss>, LogError> {
+    let offsets = log.inventory()?.lost_offsets(lost_end)?;
+    Ok((!offsets.is_empty()).then(|| LogLoss { log: entry.clone(), offsets }))
 }
 
 impl CatalogReader {
@@ -78,7 +69,7 @@ impl CatalogReader {
             let before_cursor = (is_backup && read_to > copied_to).then_some(copied_to..read_to);
             // The offsets before such a cursor were given out, so the gap covers them, too.
             let given_to = if before_cursor.is_some() { read_to } else { copied_to };
-            survey.short.extend(find_shortfall(entry, &log, before_cursor)?);
+            survey.lost.extend(find_loss(entry, &log, before_cursor)?);
 
             let n_skipped = gaps.n_offsets_after(&entry.name);
             if n_skipped > MAX_END.since(given_to) {
@@ -173,15 +164,15 @@ impl CatalogReader {
         &self,
         plan: &PromotionPlan,
         lock: Option<&DirLock>,
-    ) -> Result<Vec<Shortfall>, LogError> {
+    ) -> Result<Vec<LogLoss>, LogError> {
         let catalog = self.load()?;
-        let mut short = Vec::new();
+        let mut lost = Vec::new();
         for planned in &plan.logs {
             let Ok(entry) = catalog.find(&planned.name, Some(planned.id)) else { continue };
             let log = self.read_under(entry, lock)?;
-            short.extend(find_shortfall(entry, &log, self.lost_end(planned, entry, &log))?);
+            lost.extend(find_loss(entry, &log, self.lost_end(planned, entry, &log))?);
         }
-        Ok(short)
+        Ok(lost)
     }
 
     /// Saves the plan's end in each log that falls short of it, so that a repair restores that end.

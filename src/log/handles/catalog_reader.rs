@@ -10,7 +10,7 @@ use crate::log::base::system::dir::{BACKUP_ID_FILE, LogDir};
 use crate::log::base::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::base::types::Offset;
-use crate::log::base::types::{CatalogError, CorruptReason, Corruption, LogError, LogId, LogName};
+use crate::log::base::types::{CatalogError, Corruption, LogError, LogId, LogName};
 use crate::log::catalog::{
     Ballast, Catalog, CatalogFile, Change, Changed, Cursor, CursorUpdate, Expected, LogEntry,
     LogsFolder, SharedCatalog,
@@ -181,12 +181,7 @@ impl CatalogReader {
         dir: &Path,
         offsets: &Range<u64>,
     ) -> Result<Vec<Corruption>, LogError> {
-        let mut damage = Vec::from_iter(self.read_at(dir)?.inventory()?.losses().cloned());
-        damage.retain(|gap| match gap.reason {
-            CorruptReason::Missing { next } => gap.offset.0 < offsets.end && offsets.start < next.0,
-            _ => false,
-        });
-        Ok(damage)
+        Ok(self.read_at(dir)?.inventory()?.losses_among(Offset(offsets.start)..Offset(offsets.end)))
     }
 
     /// See [`dump_outcomes`].

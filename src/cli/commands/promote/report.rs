@@ -12,7 +12,7 @@ use crate::cli::reporting::copy_time;
 use crate::cli::reporting::output::{print_json, print_table};
 use crate::log::copies::backup::as_of::{AsOf, HiddenLogs};
 use crate::log::copies::gap_rule::Gaps;
-use crate::log::copies::promotion::Shortfall;
+use crate::log::copies::promotion::LogLoss;
 use crate::log::copies::promotion_plan::{PlannedLog, PromotionPlan};
 use crate::log::{Catalog, LogName, Offset};
 use crate::text::time::{display_time, format_rfc3339, now_us};
@@ -51,16 +51,16 @@ fn topics_of<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> Option<String> 
     named_up_to("topic", &Vec::from_iter(topics), MAX_NAMED)
 }
 
-pub(super) fn shortfall((log, missing): &Shortfall) -> String {
-    let ranges = Vec::from_iter(missing.iter().map(offset_range));
+pub(super) fn describe_loss(LogLoss { log, offsets }: &LogLoss) -> String {
+    let ranges = Vec::from_iter(offsets.iter().map(offset_range));
     format!("the copy of {} has lost {}", log.name, ranges.join(" and "))
 }
 
 /// One sentence for each of the first logs, and one for the rest.
-pub(super) fn shortfalls(short: &[Shortfall]) -> Vec<String> {
-    let mut sentences = Vec::from_iter(short.iter().take(MAX_NAMED).map(shortfall));
-    if short.len() > MAX_NAMED {
-        sentences.push(format!("{} more logs have lost records", short.len() - MAX_NAMED));
+pub(super) fn describe_losses(lost: &[LogLoss]) -> Vec<String> {
+    let mut sentences = Vec::from_iter(lost.iter().take(MAX_NAMED).map(describe_loss));
+    if lost.len() > MAX_NAMED {
+        sentences.push(format!("{} more logs have lost records", lost.len() - MAX_NAMED));
     }
     sentences
 }
@@ -180,7 +180,7 @@ impl Report<'_> {
     }
 
     /// The reasons for which the promotion needs `--accept-loss`.
-    pub(super) fn losses(&self, short: &[Shortfall]) -> Vec<String> {
+    pub(super) fn losses(&self, lost: &[LogLoss]) -> Vec<String> {
         let mut losses = Vec::new();
         if let Some(as_of) = &self.as_of {
             let stalled = Vec::from_iter(as_of.stalled.iter().map(LogName::as_str));
@@ -197,7 +197,7 @@ impl Report<'_> {
                 losses.push(copy_time::LACKS_HIDDEN.to_owned());
             }
         }
-        losses.extend(shortfalls(short));
+        losses.extend(describe_losses(lost));
         losses
     }
 

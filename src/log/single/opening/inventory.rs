@@ -94,7 +94,39 @@ impl Inventory {
     /// The places where segments are missing.
     pub(crate) fn losses(&self) -> impl Iterator<Item = &Corruption> {
         let damage = self.lost_start.iter().chain(&self.later);
-        damage.filter(|damage| matches!(damage.reason, CorruptReason::Missing { .. }))
+        damage.filter(|damage| missing_offsets(damage).is_some())
+    }
+
+    /// The places where any of these offsets are missing.
+    pub(in crate::log) fn losses_among(&self, offsets: Range<Offset>) -> Vec<Corruption> {
+        let overlaps = |lost: Range<Offset>| lost.start < offsets.end && offsets.start < lost.end;
+        self.losses().filter(|it| missing_offsets(it).is_some_and(overlaps)).cloned().collect()
+    }
+
+    /// All offsets that are missing, in order. `lost_end` is what a cursor or a promotion's plan proves, which the log
+    /// itself may not know. Any other damage is an error.
+    pub(in crate::log) fn lost_offsets(
+        &self,
+        lost_end: Option<Range<Offset>>,
+    ) -> Result<Vec<Range<Offset>>, LogError> {
+        let mut lost = Vec::new();
+        for damage in self.damage(Purpose::Check) {
+            lost.push(missing_offsets(damage).ok_or_else(|| damage.clone())?);
+        }
+
+        match (lost.last_mut(), lost_end) {
+            (Some(last), Some(end)) if end.start <= last.end => last.end = last.end.max(end.end),
+            (_, end) => lost.extend(end),
+        }
+        Ok(lost)
+    }
+}
+
+/// The offsets that are missing at this place. `None` for other damage.
+const fn missing_offsets(damage: &Corruption) -> Option<Range<Offset>> {
+    match damage.reason {
+        CorruptReason::Missing { next } => Some(damage.offset..next),
+        _ => None,
     }
 }
 
