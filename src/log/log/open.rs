@@ -11,15 +11,14 @@ use crate::log::base::system::fs::{FileSystem, OsFileSystem};
 use crate::log::base::system::threading::Mutex;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{
-    CommitPolicy, CorruptReason, Corruption, LogConfig, LogError, Offset, Recovery,
-    RecoveryProgress, Stopwatch, SyncPolicy,
+    CommitPolicy, LogConfig, LogError, Offset, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
 };
 use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
 use crate::log::segment::Lookup;
 use crate::log::single::bounds::{Bounds, create_empty_segment};
 use crate::log::single::opening::examine::{self, OtherWriter};
-use crate::log::single::opening::inventory::{ExpectedEnd, LossKind, Purpose};
+use crate::log::single::opening::inventory::{ExpectedEnd, LossKind, Purpose, lacks_only_files};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 use crate::log::single::opening::segment_state::SegmentReport;
 use crate::log::single::reading::outcome_sources::OutcomeSources;
@@ -410,10 +409,7 @@ fn remove_indexes_of_lost_end(dir: &LogDir, listing: Listing) -> Result<Listing,
 /// If all damage consists of missing stores: the base offset of the last segment that lacks its store, or is followed
 /// by a gap.
 fn last_before_hole(recovery: &Recovery) -> Option<Offset> {
-    let is_of_file = |damage: &Corruption| {
-        matches!(damage.reason, CorruptReason::Missing { .. } | CorruptReason::NoStore)
-    };
-    if recovery.damage_untold > 0 || !recovery.damage.iter().all(is_of_file) {
+    if !lacks_only_files(recovery) {
         return None;
     }
     recovery.damage.iter().map(|damage| damage.segment).max()

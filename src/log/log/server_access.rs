@@ -2,7 +2,7 @@
 
 use crate::log::base::types::LogError;
 use crate::log::log::Log;
-use crate::log::single::reading::missing_files::MissingFiles;
+use crate::log::single::opening::missing_files::MissingFiles;
 use crate::log::single::reading::segment_size::SegmentSize;
 
 impl Log {

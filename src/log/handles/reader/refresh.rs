@@ -13,9 +13,9 @@ use crate::log::index::Index;
 use crate::log::segment::{Lookup, Segment};
 use crate::log::single::opening::examine::{self, OtherWriter, live_extent};
 use crate::log::single::opening::inventory::{ExpectedEnd, Purpose};
+use crate::log::single::opening::missing_files::MissingFiles;
 use crate::log::single::opening::recover;
 use crate::log::single::opening::segment_state::{CleanSegment, SegmentReport};
-use crate::log::single::reading::missing_files::MissingFiles;
 
 /// How many times a directory is examined if it keeps changing meanwhile.
 const REFRESH_ATTEMPTS: u32 = 5;

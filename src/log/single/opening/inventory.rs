@@ -5,7 +5,11 @@
 //! ([`ExpectedEnd`]), and the bounds a lost start ([`find_lost_start`]). An [`Inventory`] has all three, and
 //! [`Purpose::tolerates`] says which of them a command passes over.
 //!
-//! A cluster node has no bounds. It compares its logs with its checkpoint, in `survey.rs`.
+//! An inventory is as old as the last look at all segments. `missing_files.rs` also finds the files that were deleted
+//! since, and leaves out those that the log still has open.
+//!
+//! A cluster node has no bounds. It compares its logs with its checkpoint in `checking/replica.rs`, and decides in
+//! `survey.rs` what it can use of a damaged one.
 
 use std::ops::Range;
 
@@ -128,6 +132,17 @@ const fn missing_offsets(damage: &Corruption) -> Option<Range<Offset>> {
         CorruptReason::Missing { next } => Some(damage.offset..next),
         _ => None,
     }
+}
+
+/// Whether damage is of the kind that a deleted file leaves: missing offsets, or an index without its store.
+pub(in crate::log) const fn may_be_lost_file(damage: &Corruption) -> bool {
+    matches!(damage.reason, CorruptReason::Missing { .. } | CorruptReason::NoStore)
+}
+
+/// Whether a log has damage, and all of it [may be from lost files](may_be_lost_file).
+pub(in crate::log) fn lacks_only_files(recovery: &Recovery) -> bool {
+    let Recovery { damage, damage_untold, .. } = recovery;
+    !damage.is_empty() && *damage_untold == 0 && damage.iter().all(may_be_lost_file)
 }
 
 /// The offsets that a log should have before its oldest segment. A writer raises the saved start before it removes a

@@ -6,7 +6,6 @@ mod fingerprint;
 pub(in crate::log) mod frames;
 mod isolation;
 mod lost_store;
-pub(in crate::log) mod missing_files;
 pub(in crate::log) mod outcome_sources;
 pub(in crate::log) mod own_times;
 pub(in crate::log) mod pack_status;

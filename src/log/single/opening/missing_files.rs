@@ -3,9 +3,10 @@
 
 use std::ops::Range;
 
-use super::view::View;
-use crate::log::base::types::{CorruptReason, Corruption, Offset, Recovery};
+use super::inventory::{lacks_only_files, may_be_lost_file};
+use crate::log::base::types::{Corruption, Offset, Recovery};
 use crate::log::segment::Segment;
+use crate::log::single::reading::view::View;
 
 /// What a log can't deliver because files are gone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,14 +23,12 @@ impl MissingFiles {
         // Loaded before the list, which therefore has the segments of all records below it.
         let end = view.append_offset();
         let segments = view.segments();
-        let is_of_file = |damage: &Corruption| {
-            matches!(damage.reason, CorruptReason::Missing { .. } | CorruptReason::NoStore)
-                && segments.holding(damage.offset).is_none()
-        };
+        // A listed segment had its store when the log was opened, so no lost file explains damage inside it.
+        let has_no_store = |damage: &Corruption| segments.holding(damage.offset).is_none();
         // The offsets after a damaged segment may be those that its own store has lost.
         let is_sound = |segment: &Segment| {
             let mut own = recovery.damage.iter().filter(|it| it.segment == segment.base);
-            own.all(is_of_file) && recovery.damage_untold == 0
+            own.all(|it| may_be_lost_file(it) && has_no_store(it)) && recovery.damage_untold == 0
         };
 
         let mut found = MissingFiles::default();
@@ -43,9 +42,8 @@ impl MissingFiles {
         }
         found.add(gap_start.unwrap_or(end)..end);
 
-        found.explains_damage = !recovery.damage.is_empty()
-            && recovery.damage_untold == 0
-            && recovery.damage.iter().all(is_of_file)
+        found.explains_damage = lacks_only_files(recovery)
+            && recovery.damage.iter().all(has_no_store)
             && view.outcomes_damage().is_none();
         found
     }
