@@ -5,7 +5,11 @@
 //! ([`ExpectedEnd`]), and the bounds a lost start ([`find_lost_start`]). An [`Inventory`] has all three, and
 //! [`Purpose::tolerates`] says which of them a command passes over.
 //!
-//! A cluster node has no bounds. It compares its logs with its checkpoint, in `survey.rs`.
+//! An inventory is as old as the last look at all segments. `missing_files.rs` also finds the files that were deleted
+//! since, and leaves out those that the log still has open.
+//!
+//! A cluster node has no bounds. It compares its logs with its checkpoint in `checking/replica.rs`, and decides in
+//! `survey.rs` what it can use of a damaged one.
 
 use std::ops::Range;
 
@@ -94,8 +98,51 @@ impl Inventory {
     /// The places where segments are missing.
     pub(crate) fn losses(&self) -> impl Iterator<Item = &Corruption> {
         let damage = self.lost_start.iter().chain(&self.later);
-        damage.filter(|damage| matches!(damage.reason, CorruptReason::Missing { .. }))
+        damage.filter(|damage| missing_offsets(damage).is_some())
     }
+
+    /// The places where any of these offsets are missing.
+    pub(in crate::log) fn losses_among(&self, offsets: Range<Offset>) -> Vec<Corruption> {
+        let overlaps = |lost: Range<Offset>| lost.start < offsets.end && offsets.start < lost.end;
+        self.losses().filter(|it| missing_offsets(it).is_some_and(overlaps)).cloned().collect()
+    }
+
+    /// All offsets that are missing, in order. `lost_end` is what a cursor or a promotion's plan proves, which the log
+    /// itself may not know. Any other damage is an error.
+    pub(in crate::log) fn lost_offsets(
+        &self,
+        lost_end: Option<Range<Offset>>,
+    ) -> Result<Vec<Range<Offset>>, LogError> {
+        let mut lost = Vec::new();
+        for damage in self.damage(Purpose::Check) {
+            lost.push(missing_offsets(damage).ok_or_else(|| damage.clone())?);
+        }
+
+        match (lost.last_mut(), lost_end) {
+            (Some(last), Some(end)) if end.start <= last.end => last.end = last.end.max(end.end),
+            (_, end) => lost.extend(end),
+        }
+        Ok(lost)
+    }
+}
+
+/// The offsets that are missing at this place. `None` for other damage.
+const fn missing_offsets(damage: &Corruption) -> Option<Range<Offset>> {
+    match damage.reason {
+        CorruptReason::Missing { next } => Some(damage.offset..next),
+        _ => None,
+    }
+}
+
+/// Whether damage is of the kind that a deleted file leaves: missing offsets, or an index without its store.
+pub(in crate::log) const fn may_be_lost_file(damage: &Corruption) -> bool {
+    matches!(damage.reason, CorruptReason::Missing { .. } | CorruptReason::NoStore)
+}
+
+/// Whether a log has damage, and all of it [may be from lost files](may_be_lost_file).
+pub(in crate::log) fn lacks_only_files(recovery: &Recovery) -> bool {
+    let Recovery { damage, damage_untold, .. } = recovery;
+    !damage.is_empty() && *damage_untold == 0 && damage.iter().all(may_be_lost_file)
 }
 
 /// The offsets that a log should have before its oldest segment. A writer raises the saved start before it removes a
