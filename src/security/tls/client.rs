@@ -3,6 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -12,7 +13,7 @@ use super::server::ServerTls;
 use super::validity::Validity;
 use super::{Alpn, IdentityFiles, Reloaded, TlsError, pem};
 use crate::security::file::read_public;
-use crate::security::reload::{FileSource, LiveValue};
+use crate::security::reload::{FileSource, LiveValue, reload_every};
 
 /// The servers that a client trusts, and its own certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +50,12 @@ impl ClientTls {
     /// Why the last reload has rejected the files, if it has.
     pub(in crate::security) fn rejection(&self) -> Option<String> {
         self.current.rejection()
+    }
+
+    /// Reloads the files each `period` if they have changed, until the future is dropped. Must be polled within a Tokio
+    /// runtime.
+    pub async fn reload_every(self: Arc<Self>, period: Duration) {
+        reload_every(period, move || self.reload_if_changed()).await;
     }
 
     /// Verifies a node's own certificate, as its peers would when they reach it at `host`.
