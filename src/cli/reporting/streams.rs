@@ -20,6 +20,9 @@ use rustix::io::Errno;
 use super::log_queue::{LogQueue, Priority};
 use crate::text::printable::Escaping;
 
+/// The size of the buffer of [`stdout`].
+pub(crate) const STDOUT_BUFFER_BYTES: usize = 64 << 10;
+
 /// The queue of standard error, if this process is a server.
 static QUEUE: OnceLock<LogQueue> = OnceLock::new();
 
@@ -103,7 +106,7 @@ pub(crate) fn is_stdout_full() -> bool {
 /// Standard output with a buffer of its own. The one of `std` is flushed at each line end.
 pub(crate) fn stdout() -> io::Result<BufWriter<BlockingStream<File>>> {
     let descriptor = io::stdout().as_fd().try_clone_to_owned()?;
-    Ok(BufWriter::with_capacity(64 * 1024, BlockingStream(File::from(descriptor))))
+    Ok(BufWriter::with_capacity(STDOUT_BUFFER_BYTES, BlockingStream(File::from(descriptor))))
 }
 
 /// Standard output for a command whose exit code is a verdict. Once the reader has closed it, the rest of the output is
