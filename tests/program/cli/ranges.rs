@@ -121,3 +121,15 @@ fn dump_index_reads_little_for_a_few_entries() {
         place.run("pack --compress").success();
     }
 }
+
+#[test]
+fn a_count_ends_after_a_whole_line_whether_that_is_short_or_fills_the_output_buffer() {
+    let place = Place::new();
+    let lengths = [1, 70_000, 1, 40_000, 40_000, 1, 1];
+    let lines = lengths.map(|n_bytes| "x".repeat(n_bytes) + "\n");
+    place.run_with("append", lines.concat().as_bytes()).success();
+    for count in 1..=lines.len() {
+        let printed = place.run(&format!("read --count {count}")).success();
+        assert!(printed == lines[..count].concat(), "--count {count}: {} bytes", printed.len());
+    }
+}
