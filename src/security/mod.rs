@@ -17,7 +17,7 @@
 //! - A key is for the algorithms of its kind, or for the one that it names. The header of a token can't choose another.
 //! - Whatever isn't understood is rejected: unknown keys, claims of the wrong type, invalid rules in an ACL. With an
 //!   ACL, everything that no rule allows is denied.
-//! - A failed reload changes nothing: the previous configuration stays in use.
+//! - After a failed reload, the previous configuration stays in use, except for the keys of an emptied or deleted file.
 //! - Callers are never told why their credentials were rejected. The log says why, but holds no token, password or key.
 
 mod access_error;

@@ -45,7 +45,7 @@ pub enum Reload {
     Unchanged,
     /// The files changed since the last poll, and were loaded.
     Reloaded,
-    /// The files can't be used, for this reason. The previous configuration stays in use.
+    /// The files can't be used, for this reason. The previous configuration stays, except for keys that were removed.
     Refused(String),
 }
 
@@ -57,7 +57,7 @@ pub(super) enum Comparison {
     Restored,
     /// A new value was loaded.
     Replaced,
-    /// The files can't be used, for this reason. The current value stays.
+    /// The files can't be used, for this reason. The current value stays, or what remains of it.
     Rejected(String),
 }
 
@@ -148,7 +148,10 @@ impl<S: FileSource> LiveValue<S> {
             {
                 self.value.store(Arc::new(value));
                 history.loaded = None;
-                tracing::warn!("{name}: those of missing and empty files no longer count");
+                let reason = &rejected.reason;
+                tracing::warn!(
+                    "{name}: {reason}; from now on, only the files that can be used count"
+                );
             }
             return Comparison::Rejected(rejected.reason.clone());
         }

@@ -113,8 +113,7 @@ impl Vitals {
         let of_files = self.rejections().into_iter().map(|reason| {
             let reason = &reason[..reason.floor_char_boundary(MAX_REASON_BYTES)];
             format!(
-                "it has rejected a changed file, and keeps the previous version ({reason}): \
-                 mend the file, or the next start fails"
+                "it has rejected a changed file ({reason}): mend the file, or the next start fails"
             )
         });
         [self.waits.problem(), certificate, removal, self.hidden_users(), distrust]

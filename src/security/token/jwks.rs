@@ -54,10 +54,6 @@ impl Jwks {
         }
     }
 
-    pub(super) const fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     /// Whether one of the keys is a secret, so that others must not read the file.
     pub(super) fn has_secrets(&self) -> bool {
         self.0.iter().any(|key| key["kty"] == "oct")

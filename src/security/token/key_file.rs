@@ -32,10 +32,10 @@ impl KeyFile {
         self.contents.expose()
     }
 
-    /// Whether the file is blank, or a JWKS file with an empty list.
-    pub(super) fn is_empty(&self) -> bool {
+    /// Whether the file is blank, or a JWKS file without a key that verifies tokens.
+    pub(super) fn has_no_key(&self) -> bool {
         self.bytes().trim_ascii().is_empty()
-            || Jwks::parse(self.bytes()).is_ok_and(|set| set.is_empty())
+            || Jwks::parse(self.bytes()).is_ok_and(|set| set.usable().is_err())
     }
 
     /// An error if others can access the file, so that it must not hold a secret.

@@ -47,11 +47,12 @@ impl FileSource for KeyFiles {
         Ok(keys)
     }
 
-    /// To delete or empty a file is the only way to remove its last key, so the key must not stay in force.
+    /// To delete or empty a file is the only way to remove its last key, so the key must not stay in force. Only the
+    /// files that are usable now count then.
     fn build_remainder(&self, files: &Self::Contents) -> Option<Vec<VerificationKey>> {
-        let filled = files.iter().flatten().filter(|file| !file.is_empty());
-        let keys: Result<Vec<_>, _> = filled.map(KeyFile::verification_keys).collect();
-        Some(keys.ok()?.into_iter().flatten().collect())
+        let has_removal = files.iter().any(|file| file.as_ref().is_none_or(KeyFile::has_no_key));
+        let usable = files.iter().flatten().filter_map(|file| file.verification_keys().ok());
+        has_removal.then(|| usable.flatten().collect())
     }
 }
 

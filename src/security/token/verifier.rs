@@ -135,8 +135,8 @@ impl Verifier {
         self.config.leeway.as_secs()
     }
 
-    /// Reloads the keys if their files changed. If those can't be used, the old keys stay. Call this every second. It
-    /// blocks on the disk, so async code must not call it.
+    /// Reloads the keys if their files changed. If those can't be used, the old keys stay, unless a file was emptied or
+    /// deleted. Call this every second. It blocks on the disk, so async code must not call it.
     pub fn reload_if_changed(&self) -> Reload {
         self.keys.reload_if_changed().into()
     }

@@ -385,4 +385,4 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "a has rejected a changed file of certificates, keys, users or ACL rules"
-              description: "The change isn't in force, and the server can't start with that file. Its log says what to mend."
+              description: "The server doesn't use that file, and can't start with it. Its log says what to mend."

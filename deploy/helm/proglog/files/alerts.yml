@@ -181,7 +181,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has rejected a changed file of certificates, keys, users or ACL rules"
-          description: "The change isn't in force, and the server can't start with that file. Its log says what to mend."
+          description: "The server doesn't use that file, and can't start with it. Its log says what to mend."
       - alert: ProglogStoredAccessUntrusted
         expr: proglog_stored_access_untrusted == 1
         for: 5m

@@ -193,7 +193,9 @@ fn a_secret_that_kubernetes_swaps_is_noticed() {
 
 #[test]
 fn the_only_key_of_a_file_is_removed_by_emptying_or_deleting_the_file() {
-    for emptied in [Some(""), Some("\r\n"), Some("{\"keys\": []}"), None] {
+    let only_for_encryption = r#"{"keys":[{"kty":"RSA","use":"enc"}]}"#;
+    for emptied in [Some(""), Some("\r\n"), Some("{\"keys\": []}"), Some(only_for_encryption), None]
+    {
         let dir = TestDir::new();
         let secret = dir.private("secret", SECRET);
         let other = dir.ed25519("other");
@@ -215,6 +217,25 @@ fn the_only_key_of_a_file_is_removed_by_emptying_or_deleting_the_file() {
         assert_eq!(verifier.reload_if_changed(), Reload::Reloaded);
         assert_eq!(check(&verifier, &token).as_deref(), Ok("root"), "{emptied:?}");
     }
+}
+
+#[test]
+fn a_broken_key_file_does_not_hold_up_the_removal_of_another() {
+    let dir = TestDir::new();
+    let [removed, broken] =
+        [("removed", b'r'), ("broken", b'b')].map(|(name, byte)| dir.private(name, [byte; 32]));
+    let verifier = verifier(&[&removed, &broken]);
+    let token = token_of(&removed, "root");
+    dir.private("broken", "short");
+    for _ in 0..2 {
+        verifier.reload_if_changed();
+    }
+    assert_eq!(check(&verifier, &token).as_deref(), Ok("root"));
+    fs::remove_file(&removed).expect("removed");
+    for _ in 0..2 {
+        verifier.reload_if_changed();
+    }
+    assert_eq!(check(&verifier, &token), Err(TokenError::UnknownKey));
 }
 
 #[test]
