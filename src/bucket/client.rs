@@ -274,7 +274,8 @@ impl Bucket {
 /// The beginning of the object that a check leaves under the name of a manifest.
 pub(super) const CHECK_TEXT: &[u8] = b"a check of conditional writes";
 
-/// Checks a store's conditional writes, on which fencing relies. Every writer does so before it first replaces the root.
+/// Checks a store's conditional writes, on which fencing relies. Every writer does so before it first replaces the
+/// root.
 impl Bucket {
     /// Makes later checks keep the store's interval between their writes, which takes a few seconds. A takeover needs
     /// that, since it has only one attempt. A server's cycle needs it only once a quick check has failed.

@@ -418,8 +418,8 @@ const PART_BYTES: usize = 256 << 10;
 /// The HTTP client below the crate `object_store`. It ends a transfer only if that makes no progress, and has the crate
 /// repeat every request whose connection is lost.
 ///
-/// All our requests are safe to repeat. A conditional write may then fail because its first attempt has succeeded, which
-/// `client.rs` finds out by reading the object.
+/// All our requests are safe to repeat. A conditional write may then fail because its first attempt has succeeded,
+/// which `client.rs` finds out by reading the object.
 #[derive(Debug)]
 pub(super) struct Connector;
 

@@ -10,7 +10,8 @@ use super::checking::repair::plan_in;
 use super::segment::pack::writer::PackLayout;
 use super::system::dir::LogDir;
 use super::system::fs::OsFileSystem;
-use super::{LogConfig, LogError, LogName, LogSet, Offset, PackOptions};
+use super::writing::batch::Origin;
+use super::{Append, Appended, Log, LogConfig, LogError, LogName, LogSet, Offset, PackOptions};
 
 pub use super::catalog::{GroupReset, GroupStatus, ResetOptions, ResetTo};
 pub use super::checking::dump::EntryState;
@@ -21,6 +22,22 @@ pub use super::checking::verify::verify_on;
 pub use super::node::wal as member;
 pub use super::system::fs;
 pub use super::types::DEFAULT_MAX_RECORD_BYTES;
+
+impl Log {
+    /// [`Log::append_with`], for batches that are at hand.
+    pub(crate) fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
+        self.append_with(&mut <_>::default(), |group| {
+            for batch in batches {
+                group.add(
+                    batch.records.iter(),
+                    batch.expected_offset,
+                    batch.term,
+                    Origin::default(),
+                );
+            }
+        })
+    }
+}
 
 /// Calls `on_entry` for each entry of all segments, or of the one with base offset `only`.
 pub fn dump_index(

@@ -2,6 +2,8 @@
 //!
 //! The guard decides by the request's credentials. The result is a [`Caller`], which handlers ask about all else.
 
+pub(super) mod request_login;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

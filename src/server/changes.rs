@@ -14,13 +14,15 @@ use crate::log::{
 use crate::security::AccessError;
 use crate::server::caller::Caller;
 use crate::service::audit::{Actor, Event};
-use crate::service::{LogRegistry, ServiceError};
+use crate::service::{BucketAction, BucketStatus, LogRegistry, ServiceError};
 
 /// What it takes to use plain cursors.
 pub(super) const CURSORS: Need = Need::InFile(Action::Consume);
 
 /// What it takes to set or release a hold.
 pub(super) const HOLDS: Need = Need::InFile(Action::Admin);
+
+const ADMIN: Need = Need::InFile(Action::Admin);
 
 /// Why a change wasn't made.
 #[derive(Debug, thiserror::Error)]
@@ -71,7 +73,7 @@ impl Changes<'_> {
         // Kafka can delete only a whole topic, so no stored rule allows deleting one of its partitions.
         let catalog = logs.backend.cached_catalog().unwrap_or_default();
         if catalog.topic(name).is_ok_and(|partitions| partitions.len() > 1) {
-            self.caller.require(name, Need::InFile(Action::Admin))?;
+            self.caller.require(name, ADMIN)?;
         }
         self.caller.require_topic_deletion(logs, name)?;
         Ok(self.actor.record(Event::log_deleted(name), logs.delete(name, id)).await?)
@@ -148,7 +150,20 @@ impl Changes<'_> {
         self.require_groups(foreign.map(|(log, _, update)| (log, &*update.name)).collect()).await?;
         let released = updates.iter().filter(|(_, _, update)| update.hold == Some(false));
         self.require_holds(released.map(|(log, _, update)| (log, &*update.name)).collect()).await?;
-        Ok(self.logs.set_cursors(&self.actor, updates).await?)
+
+        // Only an update that releases a hold or moves a group has an event.
+        let logs = self.logs.set()?;
+        let mut events = Vec::new();
+        if let Some(catalog) = logs.backend.cached_catalog() {
+            for (log, _, update) in &updates {
+                events.extend(Event::of_cursor_update(&catalog, log, update));
+            }
+        }
+        let cursors = logs.set_cursors(updates).await?;
+        for event in events {
+            self.logs.summary.add(&self.actor, event, 1);
+        }
+        Ok(cursors)
     }
 
     pub(super) async fn delete_cursor(
@@ -212,6 +227,25 @@ impl Changes<'_> {
         self.require_holds(found.iter().map(|(log, _)| (log, group)).collect()).await?;
         let deleted = logs.delete_group_offsets(group, topic, force);
         Ok(self.actor.record(Event::offsets_deleted(group, topic.as_str()), deleted).await?)
+    }
+
+    pub(super) async fn abort_transaction(&self, id: &str) -> Changed<()> {
+        self.caller.require_transaction(id, ADMIN)?;
+        let aborted = self.logs.set()?.abort_transaction(id);
+        Ok(self.actor.record(Event::transaction_aborted(id), aborted).await?)
+    }
+
+    /// Passes a request to the writer of the bucket. The routes and methods for its status name their own permission.
+    pub(super) async fn ask_bucket(&self, action: BucketAction) -> Changed<BucketStatus> {
+        if action != BucketAction::Status {
+            self.require_bucket()?;
+        }
+        let event = (action == BucketAction::TakeOver).then(Event::bucket_taken_over);
+        Ok(self.actor.record(event, self.logs.set()?.backend.ask_bucket(action)).await?)
+    }
+
+    pub(super) fn require_bucket(&self) -> Changed<()> {
+        Ok(self.caller.require_for_all(ADMIN)?)
     }
 
     fn require_group_deletion(&self, group: &str, force: bool) -> Result<(), AccessError> {

@@ -31,7 +31,6 @@ mod lease;
 mod limits;
 mod listen;
 mod rejection_log;
-mod request_login;
 mod serve_connection;
 pub(crate) mod shutdown;
 #[cfg(feature = "simulation")]

@@ -24,6 +24,7 @@ use tokio::time::sleep;
 use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::server::TlsStream;
 
+use super::admission::request_login::begin_login;
 use super::admission::{Admission, Certificate};
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
@@ -38,7 +39,6 @@ use super::http::{Client, Router};
 use super::kafka::{self, Broker, Endpoint, SecurityProtocol};
 use super::limits::response_budget::OverflowLimit;
 use super::rejection_log::ClientAddress;
-use super::request_login::begin_login;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn, TlsAcceptor};
 use crate::wire::coalesce::{Coalescer, TAG_LIST_BYTES};

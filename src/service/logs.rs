@@ -549,7 +549,8 @@ pub(crate) trait GroupAccess: Send + Sync + 'static {
     fn may_release_holds(&self, log: &LogName) -> bool;
 }
 
-/// The calls about consumer groups. They need only the catalog, so every node serves them, with or without a coordinator.
+/// The calls about consumer groups. They need only the catalog, so every node serves them, with or without a
+/// coordinator.
 impl Logs {
     /// A page of the groups that the caller may list, and the name after which the next page begins.
     pub(crate) async fn list_groups(

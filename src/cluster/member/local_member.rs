@@ -24,7 +24,7 @@ use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::locks::Mutex;
 use crate::log::node::replica::Fingerprint;
 use crate::log::node::wal::{EntryId, Lag};
-use crate::log::{LogError, Offset};
+use crate::log::{LogError, Offset, RemovalKind};
 use crate::service::{ClusterChange, LogRef, ServiceError};
 use crate::wire::channel::Channel;
 use crate::wire::peers::change_request::Change;
@@ -81,12 +81,12 @@ impl Member {
     }
 
     /// Removes a log's records on all nodes, up to the start of this leader's segment that holds `before`. Returns the
-    /// new lowest offset. The removal `is_requested` by a client, or else made by retention.
+    /// new lowest offset.
     pub(crate) async fn truncate_before(
         &self,
         log: LogRef,
+        kind: RemovalKind,
         before: Offset,
-        is_requested: bool,
     ) -> Result<Offset, ServiceError> {
         let applied = self.consensus.replica().log(log.1);
         let consensus = self.consensus.clone();
@@ -96,7 +96,7 @@ impl Member {
         .await;
         let segments = segments.ok().flatten().transpose()?.unwrap_or_default();
         let trimmed =
-            self.sequencer.submit(Arc::new(Request::Trim { log, before, segments, is_requested }));
+            self.sequencer.submit(Arc::new(Request::Remove { log, kind, before, segments }));
         match timeout(COMMIT_TIMEOUT, trimmed).await {
             Ok(Outcome::Trimmed(lowest)) => Ok(lowest),
             Ok(Outcome::Rejected(rejection)) => Err(rejection),

@@ -158,8 +158,8 @@ fn prefix_of(name: &LogName) -> &str {
 /// The only mark of a copy, in which it also states its time. `backup-id` is none: a backup that was served keeps it.
 pub(in crate::log) const AS_OF_FILE: &str = "as-of";
 
-/// An empty file, which tells a backup that has got a writer of its own from one that an older version has made. Neither
-/// has a time, but only the first is as new as its records.
+/// An empty file, which tells a backup that has got a writer of its own from one that an older version has made.
+/// Neither has a time, but only the first is as new as its records.
 const SERVED_FILE: &str = "served";
 
 /// Whether a folder has a file of this name, or may have one that can't be examined.

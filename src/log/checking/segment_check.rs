@@ -138,6 +138,22 @@ impl IntactVisitor for Checker<'_> {
         }
     }
 
+    fn successors(&mut self, first: Offset, positions: &[Position], end: Position) {
+        let n_records = positions.len() as u64;
+        self.counts.n_records += n_records;
+        self.counts.n_bytes += positions.first().map_or(0, |start| end.0 - start.0);
+        if let Some(previous) = &mut self.previous {
+            previous.offset = previous.offset.plus(n_records);
+            previous.unsynced += n_records as u32;
+        }
+        let relative = first.since(self.segment);
+        if self.entries.as_ref().is_some_and(|entries| !entries.holds(relative, positions)) {
+            for (offset, &position) in (first.0..).map(Offset).zip(positions) {
+                self.check_entry(RecordPosition { offset, position });
+            }
+        }
+    }
+
     fn records_between(&mut self, offsets: Range<Offset>, position: Position) {
         self.counts.n_records += offsets.end.since(offsets.start);
         for offset in offsets.start.0..offsets.end.0 {
@@ -313,5 +329,41 @@ fn mark_stale(examined: &mut SegmentReport) {
             examined.state = State::Unclean { sparse, stale, doubtful, torn_tail: None };
         }
         State::Live | State::Damaged { .. } | State::StalePack { .. } => {}
+    }
+}
+
+#[cfg(all(test, not(feature = "shuttle")))]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::log::{Append, Log, LogConfig, NewRecord, verify};
+
+    #[test]
+    fn each_line_of_a_batch_is_counted_and_has_its_index_entry_checked() {
+        let dir = tempfile::tempdir().unwrap();
+        let lines = Vec::from_iter((0..300).map(|number| vec![b'x'; 20 + number]));
+        let records = Vec::from_iter(lines.iter().map(|line| NewRecord::new(line)));
+        let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+        log.append(&Append::new(&records)).unwrap();
+        log.close().unwrap();
+        let report = verify(dir.path(), &|_| {}).unwrap();
+        let store_bytes = fs::metadata(dir.path().join("0.store")).unwrap().len();
+        assert_eq!(
+            (report.records, report.store_bytes, report.findings.len()),
+            (300, store_bytes, 0)
+        );
+
+        let path = dir.path().join("0.index");
+        let intact = fs::read(&path).unwrap();
+        // An entry has 4 bytes for the offset, and 8 for the position.
+        for (offset, byte) in (1..299).flat_map(|offset| [(offset, 3), (offset, 11)]) {
+            let mut index = intact.clone();
+            index[12 * offset + byte] ^= 1;
+            fs::write(&path, index).unwrap();
+            let findings = verify(dir.path(), &|_| {}).unwrap().findings;
+            let found = Vec::from_iter(findings.iter().map(|it| (it.kind, it.offset)));
+            assert!(found.contains(&(FindingKind::StaleIndex, Offset(offset as u64))), "{found:?}");
+        }
     }
 }

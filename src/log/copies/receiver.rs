@@ -14,6 +14,7 @@ use std::iter;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use crate::log::format::compression::Effort;
 use crate::log::format::frame;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::pack::split_frame;
@@ -224,9 +225,13 @@ impl Receiver {
             }
         }
 
+        // If nobody has asked for compression, it only has to keep the copy as small as its source.
+        let is_asked_for = self.compresses || frames.is_compressed;
+        let effort = if is_asked_for { Effort::Usual } else { Effort::Low };
+        let layout = PackLayout { effort, ..self.layout };
         let mut pack = match self.pack.take() {
             Some(pack) => pack,
-            None => self.log.begin_pack(compresses, frames.compacted_to, self.layout)?,
+            None => self.log.begin_pack(compresses, frames.compacted_to, layout)?,
         };
         pack.source = self.source;
         // A pack that has taken only some of the frames is dropped.

@@ -23,9 +23,7 @@ use crate::log::system::dir::{BACKUP_ID_FILE, LogDir};
 use crate::log::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::transactions::Outcomes;
-use crate::log::types::{
-    CatalogError, CorruptReason, Corruption, LogError, LogId, LogName, Offset,
-};
+use crate::log::types::{CatalogError, Corruption, LogError, LogId, LogName, Offset};
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
 ///
@@ -182,12 +180,7 @@ impl CatalogReader {
         dir: &Path,
         offsets: &Range<u64>,
     ) -> Result<Vec<Corruption>, LogError> {
-        let mut damage = Vec::from_iter(self.read_at(dir)?.inventory()?.losses().cloned());
-        damage.retain(|gap| match gap.reason {
-            CorruptReason::Missing { next } => gap.offset.0 < offsets.end && offsets.start < next.0,
-            _ => false,
-        });
-        Ok(damage)
+        Ok(self.read_at(dir)?.inventory()?.losses_among(Offset(offsets.start)..Offset(offsets.end)))
     }
 
     /// See [`dump_outcomes`].

@@ -1,7 +1,7 @@
 //! The log's methods that only a server and `append --rotate` need.
 
 use crate::log::log::Log;
-use crate::log::reading::missing_files::MissingFiles;
+use crate::log::opening::missing_files::MissingFiles;
 use crate::log::reading::segment_size::SegmentSize;
 use crate::log::types::LogError;
 

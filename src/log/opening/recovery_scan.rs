@@ -26,6 +26,10 @@ pub(in crate::log) trait IntactVisitor {
     /// doesn't build them, because only their index entries are left to check: they have the Raft entry and the
     /// transaction of the first record, and their timestamps never decrease.
     fn records_between(&mut self, _offsets: Range<Offset>, _position: Position) {}
+
+    /// The [successors](crate::log::format::frame::Successors) of the last record, which begin at `first`. Their
+    /// frames are at `positions`, and end at `end`. Only their index entries are left to check.
+    fn successors(&mut self, _first: Offset, _positions: &[Position], _end: Position) {}
 }
 
 /// A function gets only the position of each record, to report progress.
@@ -73,6 +77,8 @@ struct IntactRecords {
     batch: BatchStart,
     /// How many records before the last one weren't synced when it was written.
     unsynced: u32,
+    /// The positions of the successors of `last` that a run has found, and that are yet to be noted.
+    successors: Vec<Position>,
 }
 
 impl IntactRecords {
@@ -88,6 +94,29 @@ impl IntactRecords {
         }
         self.last = last;
         self.unsynced = record.unsynced;
+    }
+
+    /// Notes the successors of the last record, passes them to `visitor`, and clears the list. `next` follows them.
+    #[inline(never)]
+    fn note_successors(
+        &mut self,
+        base: Offset,
+        next: RecordPosition,
+        visitor: &mut impl IntactVisitor,
+    ) {
+        let positions = &mut self.successors;
+        let first = Offset(next.offset.0 - positions.len() as u64);
+        visitor.successors(first, positions, next.position);
+        for (offset, &position) in (first.0..).map(Offset).zip(&*positions) {
+            if self.sparse.wants(position)
+                && let Some(relative) = offset.relative_to(base)
+            {
+                self.sparse.keep(Entry { relative, position });
+            }
+        }
+        self.lengths.note_all(positions, next.position);
+        self.unsynced += positions.len() as u32;
+        positions.clear();
     }
 }
 
@@ -126,6 +155,7 @@ impl RecoveryScan {
                 last: LastRecord::default(),
                 batch: BatchStart { at: start, before: LastRecord::default() },
                 unsynced: 0,
+                successors: Vec::new(),
             },
             damage: Damage::default(),
         })
@@ -229,13 +259,28 @@ impl RecoveryScan {
             request,
             |_| true,
             #[inline(always)]
-            |record| {
+            |record, is_successor| {
+                let RecordRef { offset, position, .. } = *record;
+                if is_successor {
+                    self.intact.successors.push(position);
+                    return true;
+                }
+                if !self.intact.successors.is_empty() {
+                    self.intact.note_successors(
+                        self.base,
+                        RecordPosition { offset, position },
+                        visitor,
+                    );
+                }
                 visitor.record(record);
                 self.intact.note(record);
                 self.intact.lengths.note(record.frame_bytes);
                 true
             },
         );
+        if !self.intact.successors.is_empty() {
+            self.intact.note_successors(self.base, self.here(), visitor);
+        }
     }
 
     fn here(&self) -> RecordPosition {

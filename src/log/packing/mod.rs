@@ -33,10 +33,10 @@
 //!    younger than the log's minimum lag, or that a holding cursor hasn't read. Compaction removes no record from the
 //!    limit on, and doesn't count such a record as a successor. If the limit is below `clean_to`, this pass uses the
 //!    limit as its `clean_to`.
-//! 2. **Map the keys** (`packing/pass.rs`). The pass reads the records from `clean_to` to the limit, and notes the newest
-//!    offset of each key. It needn't read the records below `clean_to`, because earlier passes have already removed
-//!    everything that those records supersede. If the map is full, the limit is lowered to the first record whose key
-//!    didn't fit, and the next pass continues there.
+//! 2. **Map the keys** (`packing/pass.rs`). The pass reads the records from `clean_to` to the limit, and notes the
+//!    newest offset of each key. It needn't read the records below `clean_to`, because earlier passes have already
+//!    removed everything that those records supersede. If the map is full, the limit is lowered to the first record
+//!    whose key didn't fit, and the next pass continues there.
 //! 3. **Plan** (`packing/plan.rs`). The pass decides whether delete markers are old enough to be purged. It then divides the
 //!    inputs into *merge groups*: runs of adjacent segments that are small enough to become one pack. A pack that is
 //!    alone in its group is left as it is if neither its records nor its head would change. Each head stores the limit

@@ -6,7 +6,6 @@ mod fingerprint;
 pub(super) mod frames;
 mod isolation;
 mod lost_store;
-pub(super) mod missing_files;
 pub(super) mod outcome_sources;
 pub(super) mod own_times;
 pub(super) mod pack_status;

@@ -32,6 +32,12 @@ impl KeyFile {
         self.contents.expose()
     }
 
+    /// Whether the file is blank, or a JWKS file without a key that verifies tokens.
+    pub(super) fn has_no_key(&self) -> bool {
+        self.bytes().trim_ascii().is_empty()
+            || Jwks::parse(self.bytes()).is_ok_and(|set| set.usable().is_err())
+    }
+
     /// An error if others can access the file, so that it must not hold a secret.
     pub(super) fn check_access(&self) -> Result<(), FileError> {
         exposure(&self.path, self.access).map_or(Ok(()), Err)

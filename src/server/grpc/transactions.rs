@@ -1,15 +1,13 @@
-//! The methods of `log.v1.Logs` for transactions, with their permissions.
+//! Lists the transactions that a caller of `log.v1.Logs` may see.
 
 use tokio::task::spawn_blocking;
-use tonic::{Request, Status};
+use tonic::Request;
 
-use super::status::{of_denial, status};
 use super::target;
 use crate::log::Catalog;
-use crate::server::admission::{Action, Need};
+use crate::server::admission::Need;
 use crate::server::caller::Caller;
-use crate::service::audit::Event;
-use crate::service::{LogRegistry, Logs, ServiceError};
+use crate::service::{Logs, ServiceError};
 use crate::text::transaction_summary::TransactionSummary;
 use crate::wire::v1;
 
@@ -52,17 +50,4 @@ fn page(
         page.transactions.push(summary.into());
     }
     page
-}
-
-pub(super) async fn abort(
-    logs: &LogRegistry,
-    request: Request<v1::AbortTransactionRequest>,
-) -> Result<v1::AbortTransactionResponse, Status> {
-    let id = &request.get_ref().id;
-    let permitted = target::caller(&request).require_transaction(id, Need::InFile(Action::Admin));
-    permitted.map_err(|refusal| of_denial(&refusal))?;
-    let aborted = async { logs.set()?.abort_transaction(id).await };
-    let aborted = target::actor(&request).record(Event::transaction_aborted(id), aborted).await;
-    aborted.map_err(|error| status(&error))?;
-    Ok(v1::AbortTransactionResponse {})
 }

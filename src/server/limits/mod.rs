@@ -9,10 +9,10 @@
 
 pub(super) mod byte_budget;
 pub(super) mod filter_budget;
-#[cfg(test)]
-pub(super) mod large_logs;
 pub(super) mod permits;
 pub(super) mod record_check;
 pub(super) mod response_budget;
+#[cfg(test)]
+pub(super) mod testing;
 pub(super) mod timestamps;
 pub(super) mod warnings;

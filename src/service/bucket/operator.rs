@@ -269,7 +269,8 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
             n_failures = if cycled.is_ok() { 0 } else { n_failures + 1 };
             due = match cycled {
                 Ok(Work::Remains) => Instant::now(),
-                // The pause lets the packer begin a compaction between two cuts, even if a cycle takes its whole interval.
+                // The pause lets the packer begin a compaction between two cuts, even if a cycle takes its whole
+                // interval.
                 Ok(Work::Done) => (began + interval).max(Instant::now() + interval.min(MIN_PAUSE)),
                 Err(_) => {
                     Instant::now() + interval.min(RETRY_PAUSE * (1 << (n_failures - 1).min(16)))

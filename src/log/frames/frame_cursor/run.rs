@@ -5,10 +5,11 @@
 
 use std::mem;
 
-use super::{FrameCursor, RecordPosition, first_frame};
-use crate::log::format::frame;
+use super::{FrameCursor, RecordPosition};
+use crate::log::format::frame::{self, Successors};
 use crate::log::format::record::RecordRef;
 use crate::log::frames::selection::{Selector, Sieve};
+use crate::log::frames::window::IntactFrames;
 use crate::log::types::{Offset, Position};
 
 /// Where a run ends at the latest, and which of its records are offered.
@@ -24,13 +25,15 @@ impl FrameCursor {
     /// Offers `take` the selected records of the next run, until it returns `false`, and moves past all records before
     /// that one. Returns the last of those. The run ends before the first frame that `admits` rejects undecoded.
     ///
+    /// `take` also learns whether the record is a [successor](Successors) of the one before it.
+    ///
     /// Damage only ends the run. So do tombstones and stored batches, which have no value.
     #[inline(always)]
     pub(in crate::log) fn take_run(
         &mut self,
         RunRequest { until, end, selector }: RunRequest<'_>,
         admits: impl Fn(&[u8]) -> bool,
-        mut take: impl FnMut(&RecordRef<'_>) -> bool,
+        mut take: impl FnMut(&RecordRef<'_>, bool) -> bool,
     ) -> Option<RecordRef<'_>> {
         // Frames of the Go original have no checksum, and need the further checks of `next`.
         if !self.checksummed || self.current_batch().is_some() || self.expected >= until {
@@ -38,36 +41,63 @@ impl FrameCursor {
         }
 
         let FrameCursor { base: segment, position: first, mut expected, .. } = *self;
-        let frames = self.reader.window.intact_from(first);
-        let frames = &frames[..end.saturating_sub(first).min(frames.len() as u64) as usize];
+        let IntactFrames { bytes: frames, start, ends } = self.reader.window.run_from(first)?;
+        let origin = first - start as u64;
+        // The sieve searches in proportion to its position, so it gets only the frames from the cursor on.
+        let searched = &frames[start..];
+        let n_visible = ends.partition_point(|it| origin + u64::from(*it) <= end) as u64;
+        let mut ends = &ends[..n_visible.min(until.since(expected)) as usize];
         let mut sieve = Sieve::new(selector);
-        let mut last = 0..0;
+        let mut last = start..start;
+        let mut last_time = None;
 
-        while expected < until
-            && let Some(bytes) = first_frame(&frames[last.end..])
-            && frame::has_value(bytes)
-            && admits(bytes)
-        {
+        'run: while let Some(end) = ends.split_off_first() {
+            let place = last.end..*end as usize;
+            let bytes = &frames[place.clone()];
+            if !frame::has_value(bytes) || !admits(bytes) {
+                break;
+            }
             let Some(mut record) = frame::decode_in_run(bytes) else { break };
             if record.offset != expected {
                 break;
             }
-            let place = last.end..last.end + bytes.len();
             record.segment = segment;
-            record.position = Position(first + place.start as u64);
-            if sieve.selects(&record, frames, place.clone()) && !take(&record) {
+            record.position = Position(origin + place.start as u64);
+            if sieve.selects(&record, searched, place.start - start..place.end - start)
+                && !take(&record, false)
+            {
                 break;
             }
             expected = expected.next();
             last = place;
+
+            // Records with times of their own would only pay for the attempt.
+            if mem::replace(&mut last_time, record.timestamp_us) != record.timestamp_us {
+                continue;
+            }
+            let Some(mut successors) = Successors::of(bytes, &record) else { continue };
+            while let [end, later @ ..] = ends
+                && let place = (last.end..*end as usize)
+                && successors.advance(&frames[place.clone()], &mut record)
+            {
+                record.position = Position(origin + place.start as u64);
+                if sieve.selects(&record, searched, place.start - start..place.end - start)
+                    && !take(&record, true)
+                {
+                    break 'run;
+                }
+                expected = record.offset.next();
+                last = place;
+                ends = later;
+            }
         }
 
         if last.is_empty() {
             return None;
         }
-        self.position = first + last.end as u64;
+        self.position = origin + last.end as u64;
         self.expected = expected;
-        let position = Position(first + last.start as u64);
+        let position = Position(origin + last.start as u64);
         let record = frame::decode_in_run(&frames[last])?;
         self.timestamp_us = record.timestamp_us.unwrap_or(self.timestamp_us);
         Some(RecordRef { segment, position, ..record })

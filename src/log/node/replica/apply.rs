@@ -538,8 +538,8 @@ impl Replica {
     }
 
     /// Returns the index of the last entry that may be purged from the WAL. Only whole segments that the checkpoint
-    /// covers are purged, and only while the WAL exceeds its size limit, or they are older than `MAX_WAL_AGE`, or one is
-    /// damaged. This also seals an active segment that has become old or damaged, so that it can be purged later.
+    /// covers are purged, and only while the WAL exceeds its size limit, or they are older than `MAX_WAL_AGE`, or one
+    /// is damaged. This also seals an active segment that has become old or damaged, so that it can be purged later.
     pub(crate) fn purge_limit(&self, now_us: u64) -> Result<Option<u64>, LogError> {
         let wal = self.wal.records();
         let durable = self.durable();

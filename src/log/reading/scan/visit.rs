@@ -197,16 +197,21 @@ impl Scan {
     ) -> Option<u64> {
         let mut is_stopped = false;
         let mut n_offered: u64 = 0;
+        let copies_frames = visitor.copies_frames() && selector.is_none() && !self.is_in_place();
         let n_bytes = self.take_run(
             to,
             selector,
             #[inline(always)]
             |record| {
                 n_offered += 1;
-                is_stopped = !visitor.take(record);
+                is_stopped =
+                    !if copies_frames { visitor.admit(record) } else { visitor.take(record) };
                 !is_stopped
             },
         );
+        if copies_frames && n_bytes > 0 {
+            visitor.take_frames(self.last_frame(n_bytes));
+        }
         if n_offered >= MANY_RECORDS
             && let Some(current) = &mut self.current
         {
@@ -270,7 +275,7 @@ impl Scan {
         &mut self,
         to: Offset,
         selector: Option<&dyn Selector>,
-        take: impl FnMut(&RecordRef<'_>) -> bool,
+        mut take: impl FnMut(&RecordRef<'_>) -> bool,
     ) -> u64 {
         let Some(current) = &mut self.current else { return 0 };
         if self.at != current.cursor.expected() || self.view.n_truncations() != self.n_truncations {
@@ -285,7 +290,12 @@ impl Scan {
         } else {
             let start = current.cursor.position();
             let admits = |frame: &[u8]| self.isolation.passes_at_a_glance(frame);
-            let last = current.cursor.take_run(request, admits, take);
+            let last = current.cursor.take_run(
+                request,
+                admits,
+                #[inline(always)]
+                |record, _| take(record),
+            );
             if let Some(last) = last.filter(|_| self.view.is_reopened) {
                 self.last = Some(Fingerprint::of(&last));
             }

@@ -11,7 +11,7 @@ use crate::server::grpc::access::METHODS;
 use crate::server::grpc::call::{Calls, Client};
 use crate::server::grpc::long_calls::LongCalls;
 use crate::server::grpc::services::calls;
-use crate::server::limits::large_logs::{LOG, LargeLogs, N_CURSORS, PATIENCE, Size};
+use crate::server::limits::testing::{LOG, LargeLogs, N_CURSORS, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 use crate::telemetry::Metrics;
 use crate::wire::v1;

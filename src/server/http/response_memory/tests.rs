@@ -11,7 +11,7 @@ use crate::server::addresses::Addresses;
 use crate::server::http::accept::{BYTES, EVENTS, JSON, NDJSON};
 use crate::server::http::router::{Client, Router};
 use crate::server::http::routes::{Parts, router};
-use crate::server::limits::large_logs::{LOG, LargeLogs, Size};
+use crate::server::limits::testing::{LOG, LargeLogs, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 
 struct Server {

@@ -260,7 +260,7 @@ mod tests {
 
     use super::*;
     use crate::server::connection::peer::PeerStream;
-    use crate::server::limits::large_logs::LargeLogs;
+    use crate::server::limits::testing::LargeLogs;
     use crate::service::search;
 
     /// Searches without a match, and returns whether that has reached the end of the log.

@@ -460,7 +460,7 @@ fn producer_of(
 // such as 512 bytes to 1 MiB. Each record needs a timestamp that is at most an hour ahead, and no reserved header.
 
 /// An uncompressed batch saves work for each record, and costs a reader some for itself. Its own fields take about as
-/// many bytes as the frames of three records add. `benches/fleet --batch-records` shows what a size costs readers.
+/// many bytes as the frames of three records add. `benches/kafka/fleet --batch-records` shows what sizes cost readers.
 const MIN_SMALL_BATCH_RECORDS: usize = 4;
 
 /// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
@@ -481,8 +481,8 @@ fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
     if may_store { codecs } else { StoredCodecs::None }
 }
 
-/// Whether an uncompressed batch has enough records, and its partition stores such batches as they came. The default log
-/// doesn't, because programs that know no catalog read it, too.
+/// Whether an uncompressed batch has enough records, and its partition stores such batches as they came. The default
+/// log doesn't, because programs that know no catalog read it, too.
 fn wants_uncompressed(call: &Call<'_>, partition: &LogName, batch: &RecordBatch) -> bool {
     let kind = BatchKind::of_uncompressed(batch.record_bytes());
     let has_enough_records =
@@ -490,11 +490,9 @@ fn wants_uncompressed(call: &Call<'_>, partition: &LogName, batch: &RecordBatch)
     if !has_enough_records || partition.is_default() {
         return false;
     }
-    let backend = &call.set.backend;
-    let is_topic_suitable = backend.cached_catalog().is_some_and(|catalog| {
+    call.set.backend.cached_catalog().is_some_and(|catalog| {
         catalog.codec(partition).is_none() && !catalog.time_rules(partition).is_append_time
-    });
-    is_topic_suitable && backend.may_store(StoredFeature::of_batch(kind))
+    })
 }
 
 /// Whether the log would take all these records unchanged. If not, they go the usual way, which names the record that

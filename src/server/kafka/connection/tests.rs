@@ -9,7 +9,7 @@ use super::*;
 use crate::log::LogSettings;
 use crate::server::connection::connection_slots::ConnectionSlots;
 use crate::server::kafka::broker::{Endpoint, TopicDefaults};
-use crate::server::limits::large_logs::{LOG, LargeLogs, PATIENCE, Size};
+use crate::server::limits::testing::{LOG, LargeLogs, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 use crate::telemetry::Metrics;
 use crate::wire::kafka::request::FetchPartition;
