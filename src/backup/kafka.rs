@@ -2,8 +2,7 @@
 //!
 //! `pass` runs one pass. It learns from `source` what Kafka has, and gives each `partition` to `check` and `transfer`,
 //! which run in `lanes`. `settings` and `groups` translate what goes into the catalog, and `removed` handles the topics
-//! that Kafka has deleted. `unfinished` tracks the compacted partitions whose copies may lack keys. At the end of a run,
-//! `summary` compares both sides, and `final_check` judges that.
+//! that Kafka has deleted. At the end of a run, `summary` compares both sides, and `final_check` judges that.
 
 mod check;
 pub(crate) mod final_check;
@@ -17,7 +16,6 @@ mod settings;
 mod source;
 mod summary;
 mod transfer;
-mod unfinished;
 
 pub(crate) use self::lanes::Lanes;
 pub(crate) use self::pass::KafkaPass;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::error::BackupError;
-use crate::log::copies::backup::outcomes::Conflict;
+use crate::log::copies::backup::log_copy::Conflict;
 use crate::log::{LogName, Offset};
 use crate::text::words::offset_range;
 

@@ -33,4 +33,4 @@ pub(crate) use self::observer::{Observer, Stop};
 pub(crate) use self::outcome::{Copied, Outcome};
 pub(crate) use self::pass::{BackupPass, open_destination};
 pub(crate) use self::session::{Options, Session, open_backup};
-pub(crate) use self::source::{Bounds, Cut, Source};
+pub(crate) use self::source::{Cut, Source, SourceBounds};

@@ -10,16 +10,8 @@
 
 mod check;
 mod copy;
-mod cut;
-mod deletion;
-mod gaps;
-mod history;
 mod lanes;
 mod losses;
-mod missing_files;
-mod notes;
-mod pruning;
-mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -31,13 +23,16 @@ use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
 use super::session::{Options, Session, open_backup};
-use super::source::{self, Bounds, Cut, Listing, Source};
+use super::source::{self, Cut, Listing, Source, SourceBounds};
+use crate::backup::mismatch;
 use crate::error::ErrorClass;
 use crate::locks::Mutex;
-use crate::log::copies::backup::BackupDir;
-use crate::log::copies::backup::as_of::HiddenLogs;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
+use crate::log::copies::backup::notes::HiddenLogs;
+use crate::log::copies::backup::{BackupDir, LogCopy};
 use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::time::now_us;
+use crate::text::words::counted;
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
 const MAX_ATTEMPTS: usize = 20;
@@ -114,7 +109,7 @@ pub(crate) struct Checked {
     /// The log's catalog entry in the source. Its cursors were read before `bounds`, so they don't point at records
     /// that were appended later.
     entry: LogEntry,
-    bounds: Bounds,
+    bounds: SourceBounds,
     /// The log's offsets in the backup before this pass. `None` if the backup doesn't have the log yet.
     copied: Option<Range<Offset>>,
     compared: Compared,
@@ -146,7 +141,7 @@ enum Compared {
 
 impl Checked {
     /// A log of which the backup has no copy to continue.
-    const fn new(entry: LogEntry, bounds: Bounds) -> Checked {
+    const fn new(entry: LogEntry, bounds: SourceBounds) -> Checked {
         Checked {
             entry,
             bounds,
@@ -330,12 +325,12 @@ impl<'a> BackupPass<'a> {
             Some(_) => Ok(()),
         };
         if cut.has_transactions() {
-            cut::note_failed(outcome);
-            cut::note_missing_ids(cut, &finished, outcome);
+            note_failed(outcome);
+            note_missing_ids(cut, &finished, outcome);
         }
 
         self.pack_decided(&finished, is_first, outcome)?;
-        deletion::report_passed_cursors(&finished, outcome);
+        report_passed_cursors(&finished, outcome);
         losses::report_lacking(&mut finished, outcome);
         // A full disk may have refused the time, and needs the packing above most.
         stored_time?;
@@ -392,7 +387,7 @@ impl<'a> BackupPass<'a> {
             let entry = cut.entry(log);
             let result =
                 self.check(&entry, catalog).or_else(|failure| self.admit_lost_log(entry, failure));
-            let start = notes::source_start(&result).map(|start| (log.id, start));
+            let start = source_start(&result).map(|start| (log.id, start));
             Ok((start, self.tolerate(log, result, outcome)?))
         })?;
         let starts = Vec::from_iter(results.iter().filter_map(|(start, _)| *start));
@@ -604,4 +599,296 @@ fn find_replaced(
         deleted.into_iter().partition(|name| names.contains(&name.topic_name()));
     let replaced = names.iter().chain(&surplus).filter_map(|name| own.get(name).ok());
     (replaced.cloned().collect(), others)
+}
+
+/// The most logs that a note names.
+const MAX_NAMED_LOGS: usize = 10;
+
+/// Makes a backup a cut, by the rule of `src/log/copies/backup/cut.rs`.
+///
+/// The source's catalog, as the pass has first read it, defines the cut. The copy's catalog gets its cursors and its
+/// numbers in one write, after all frames. Until then, the frames of newer transactions count as undecided in the copy,
+/// so a backup that is killed still reads and restores as the previous cut.
+impl BackupPass<'_> {
+    /// Reads the offsets of a source's log, and then its outcomes. A log that has never been in a transaction as of the
+    /// cut has none to read, unless the caller `needs_outcomes`. A copy without outcomes stops at the first frame of a
+    /// transaction.
+    fn read_source(
+        &self,
+        log: &LogEntry,
+        seen: Offset,
+        needs_outcomes: bool,
+    ) -> Result<(SourceBounds, SourceOutcomes), BackupError> {
+        let mut bounds = self.source.bounds_to_copy(log, seen)?;
+        let of_outcomes = |cause: BackupError| match cause.class() {
+            ErrorClass::Damaged => BackupError::LostOutcomes { cause: Box::new(cause) },
+            _ => cause,
+        };
+        self.source.check_outcomes(log).map_err(of_outcomes)?;
+        // A restore takes all frames, or backups of the restored log couldn't continue into the same directory.
+        if log.numbers.is_unused() && !needs_outcomes && !self.options.is_restore {
+            return Ok((bounds, SourceOutcomes::unused()));
+        }
+        let outcomes = self.source.outcomes(log, bounds.offsets.end).map_err(of_outcomes)?;
+        // Records whose aborts the source has dropped count as removed, even if it still has some of them.
+        let start = bounds.offsets.start.max(outcomes.complete_from());
+        if bounds.removed_to == bounds.offsets.start {
+            bounds.removed_to = start;
+        }
+        bounds.offsets.start = start;
+        Ok((bounds, outcomes))
+    }
+
+    /// Fails if the source and the copy disagree about a transaction.
+    fn check_outcomes(
+        &self,
+        log: &LogEntry,
+        copy: &LogCopy,
+        outcomes: &SourceOutcomes,
+    ) -> Result<(), BackupError> {
+        let Some(conflict) = self.own(copy.find_conflict(outcomes))? else { return Ok(()) };
+        Err(mismatch::other_transactions(&log.name, &copy.offsets(), conflict))
+    }
+
+    /// Adds the source's outcomes to those of the copy, after the check for a gap.
+    fn merge_outcomes(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        outcomes: &SourceOutcomes,
+    ) -> Result<(), BackupError> {
+        self.check_outcomes(log, copy, outcomes)?;
+        let was_unused = copy.numbers().is_unused();
+        let n_forgotten = self.own(copy.merge_outcomes(outcomes))?;
+        if was_unused && !copy.numbers().is_unused() {
+            self.own(self.backup.put_first_numbers(&log.name, copy.numbers()))?;
+        }
+        if n_forgotten > 0 {
+            tracing::warn!(
+                "the backup of {} has aborted {} that began before the gap, because the source no longer knows the \
+                 outcome",
+                log.name,
+                counted(n_forgotten as u64, "transaction")
+            );
+        }
+        Ok(())
+    }
+
+    /// Finds a log whose new frames the source may have compacted in favor of records that the cut hasn't decided.
+    fn find_overtaken<'a>(
+        &self,
+        cut: &Cut,
+        logs: &'a [Finished],
+    ) -> Result<Option<&'a LogName>, BackupError> {
+        let is_beyond = |log: &&Finished| cut.decided(&log.entry).is_overtaken(log.compacted_to);
+        if !logs.iter().any(|log| is_beyond(&log)) {
+            return Ok(None);
+        }
+        // If a log's numbers are still those of the cut, no transaction has ended since, so compaction has relied
+        // only on commits that the cut has, too.
+        let now = self.source.cut(self.options.listed())?;
+        let numbers_in = |cut: &Cut, log: &Finished| cut.entry(&log.entry).numbers.without_aborts();
+        let has_changed = |log: &&Finished| numbers_in(&now, log) != numbers_in(cut, log);
+        Ok(logs.iter().filter(is_beyond).find(has_changed).map(|log| &log.entry.name))
+    }
+
+    /// Gives the copy's catalog the entries of these logs and the cut's transactional ids, in one write.
+    fn write_cut(&self, cut: &Cut, logs: &[Finished]) -> Result<(), BackupError> {
+        let entries = Vec::from_iter(logs.iter().map(|log| log.entry.clone()));
+        if self.options.is_restore {
+            let ids = cut.ids.clone().renewed(now_us());
+            return self.own(self.backup.update(&entries, Some(&ids)));
+        }
+        self.session().update(&entries, Some(&cut.ids))
+    }
+
+    /// Compacts the logs with transactions. That has to wait for the copy's new catalog, which says which
+    /// of their records are committed.
+    fn pack_decided(
+        &self,
+        logs: &[Finished],
+        is_first: bool,
+        outcome: &mut Outcome,
+    ) -> Result<(), BackupError> {
+        for Finished { entry, .. } in logs.iter().filter(|log| log.needs_packing) {
+            let packed = self.own(self.backup.open_log(entry)).and_then(|mut copy| {
+                let packed = self.pack(entry, &mut copy, true, is_first);
+                self.own(copy.finish()).and(packed)
+            });
+            self.tolerate(entry, packed, outcome)?;
+        }
+        Ok(())
+    }
+
+    /// Names the logs whose newest records were left for the next run. A node's directory may lag by a minute.
+    fn note_stopped(&self, logs: &[Finished]) {
+        for log in logs.iter().filter(|log| log.has_stopped).take(MAX_NAMED_LOGS) {
+            self.observer.note(&format!(
+                "the copy of {} ends before a transaction that is newer than the source's catalog; the next run \
+                 continues there",
+                log.entry.name
+            ));
+        }
+    }
+
+    /// Says what the source has that the copy doesn't get.
+    fn note_omissions(&self, cut: &Cut, excluded: &[LogEntry]) {
+        if cut.has_transactions() {
+            self.note_left_out(excluded);
+        }
+        if cut.has_stored_access {
+            self.observer.note(
+                "the source's stored ACL rules and users aren't copied: `proglog acl export` saves the rules, and \
+                 passwords have to be set again after a restore",
+            );
+        }
+    }
+
+    /// Says that the logs which `--log` or `--exclude` leave out aren't part of the cut.
+    fn note_left_out(&self, excluded: &[LogEntry]) {
+        let names = excluded.iter().take(MAX_NAMED_LOGS).map(|log| log.name.to_string());
+        let mut names = Vec::from_iter(names);
+        if excluded.len() > MAX_NAMED_LOGS {
+            names.push(format!("{} more", excluded.len() - MAX_NAMED_LOGS));
+        }
+        names.extend(self.options.only.as_ref().map(|only| format!("all logs outside of {only}")));
+        if !names.is_empty() {
+            self.observer.note(&format!(
+                "the source has transactions, and the backup may lack their records and cursors in the logs that it \
+                 leaves out: {}",
+                names.join(", ")
+            ));
+        }
+    }
+}
+
+/// Adds to the failure of each log that the log isn't part of the cut.
+fn note_failed(outcome: &mut Outcome) {
+    let failures = outcome.failures.drain(..);
+    outcome.failures =
+        failures.map(|cause| BackupError::OutsideOfCut { cause: Box::new(cause) }).collect();
+}
+
+/// Marks the logs with transactions if a server hasn't sent all its transactional ids. That is no failure, since
+/// nothing tells whether those ids have written to these logs.
+fn note_missing_ids(cut: &Cut, logs: &[Finished], outcome: &mut Outcome) {
+    if cut.ids.n_hidden == 0 {
+        return;
+    }
+    let with_transactions = logs.iter().filter(|log| !log.entry.numbers.is_unused());
+    let names = BTreeSet::from_iter(with_transactions.map(|log| &log.entry.name));
+    for log in outcome.logs.iter_mut().filter(|log| names.contains(&log.name)) {
+        log.may_lack_ids = true;
+    }
+}
+
+/// Follows Kafka's DeleteRecords. What a client has deleted is no gap, and must not return with a restore.
+impl BackupPass<'_> {
+    /// The first of the `missing` offsets, which neither the copy nor the source has, that wasn't deleted.
+    fn end_of_deleted(
+        &self,
+        log: &LogEntry,
+        missing: Range<Offset>,
+    ) -> Result<Offset, BackupError> {
+        let mut deleted_to = log.deleted_to;
+        if deleted_to.max(missing.start) < missing.end {
+            // The deletion may be newer than the cut.
+            deleted_to = self.source.cut(Some(&log.name))?.entry(log).deleted_to;
+        }
+        Ok(deleted_to.min(missing.end).max(missing.start))
+    }
+
+    /// Fits the deletions of the cut to a copy that had the offsets `before`, and now has the offsets `after`.
+    fn follow_deletions(
+        &self,
+        finished: &mut Finished,
+        before: Option<&Range<Offset>>,
+        after: &Range<Offset>,
+    ) -> Result<(), BackupError> {
+        let entry = &mut finished.entry;
+        let of_cut = entry.deleted_to;
+        let of_copy = self.own(self.backup.catalog())?.deleted_to(&entry.name);
+        entry.deleted_to = of_cut.min(after.end).max(of_copy);
+        let start = after.start.max(of_copy);
+        let has_moved =
+            before.is_none_or(|before| before.start < after.start || before.end < start);
+        finished.has_passed_cursor = has_moved
+            && entry.deleted_to > Offset(0)
+            && entry.cursors().any(|cursor| (of_cut..start).contains(&cursor.offset));
+        Ok(())
+    }
+}
+
+/// Fails the logs in which a consumer would skip records after a restore. Their cut is stored even so, because the
+/// cursors of the previous one are further behind.
+fn report_passed_cursors(logs: &[Finished], outcome: &mut Outcome) {
+    for log in logs.iter().filter(|log| log.has_passed_cursor) {
+        outcome.failures.push(BackupError::PassedCursor { log: log.entry.name.clone() });
+        outcome.may_recover = true;
+    }
+}
+
+/// What a pass leaves for a later restore: which topics are copied completely, and where the source's logs begin.
+impl BackupPass<'_> {
+    /// Removes the marks of the topics whose `listed` logs are all complete. The backup must have the pass's cut.
+    fn mark_finished(
+        &self,
+        listed: &[LogName],
+        excluded: &[LogEntry],
+        finished: &[Finished],
+    ) -> Result<(), BackupError> {
+        if self.options.is_rescue {
+            return Ok(());
+        }
+        let complete = finished.iter().filter(|log| log.is_complete).map(|log| &log.entry.name);
+        let complete = BTreeSet::from_iter(complete);
+        // A run that leaves out partitions can't vouch for a copy that an earlier run has left marked.
+        let partition = self.options.listed().filter(|only| only.partition_number() > 0);
+        let narrowed = excluded.iter().map(|log| &log.name).chain(partition);
+        let narrowed = BTreeSet::from_iter(narrowed.map(|name| name.topic()));
+        let created = self.created.lock().clone();
+        let doubtful = finished.iter().map(|log| &log.entry).filter(|log| {
+            narrowed.contains(log.name.topic())
+                && !created.contains(&log.id)
+                && self.backup.is_unfinished(log)
+        });
+        let doubtful = doubtful.map(|log| &log.name);
+        let lacking = listed.iter().filter(|name| !complete.contains(name)).chain(doubtful);
+        let unfinished = BTreeSet::from_iter(lacking.map(|name| name.topic()));
+        for log in finished.iter().filter(|log| !unfinished.contains(log.entry.name.topic())) {
+            self.own(self.backup.mark_finished(&log.entry))?;
+        }
+        Ok(())
+    }
+}
+
+/// The start offset to note for a log after its check, or 0 if the copy has no older records. `None` if the check has
+/// failed without telling it.
+fn source_start(checked: &Result<Checked, BackupError>) -> Option<Offset> {
+    match checked {
+        Ok(Checked { bounds, copied: Some(copied), .. }) => {
+            let start = bounds.offsets.start;
+            Some(if copied.start < start { start } else { Offset(0) })
+        }
+        Err(BackupError::Gap { lost, .. }) => Some(lost.end),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::ErrorClass;
+
+    #[test]
+    fn a_cursor_at_deleted_records_fails_a_run_but_does_not_end_one_that_follows() {
+        let mut logs = [Finished::unchanged(&LogEntry::default())];
+        let mut outcome = Outcome { n_logs: 1, ..Outcome::default() };
+        report_passed_cursors(&logs, &mut outcome);
+        assert!(outcome.failures.is_empty());
+        logs[0].has_passed_cursor = true;
+        report_passed_cursors(&logs, &mut outcome);
+        assert!(outcome.may_continue());
+        assert_eq!(outcome.failures[0].class(), ErrorClass::Damaged);
+    }
 }

@@ -5,12 +5,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::error::BackupError;
-use crate::error::ErrorClass;
-use crate::error::StableCode;
-use crate::log::copies::backup::as_of::AsOf;
+use crate::error::{ErrorClass, StableCode};
 use crate::log::copies::backup::cut::{Decided, StableOffsets};
 use crate::log::copies::backup::kept_ids::KeptIds;
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
+use crate::log::copies::backup::notes::AsOf;
 use crate::log::{
     Baselines, CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, LogReader,
     MissingFiles, Offset, StoredFeature,
@@ -45,7 +44,7 @@ pub(crate) trait Source: Sync {
     fn cut(&self, only: Option<&LogName>) -> Result<Cut, BackupError>;
 
     /// The offsets of a log, of which the records before `seen` were read earlier.
-    fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, BackupError>;
+    fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<SourceBounds, BackupError>;
 
     /// Fails if a log doesn't know the outcomes of its transactions.
     fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError>;
@@ -74,7 +73,7 @@ pub(crate) trait Source: Sync {
 }
 
 /// The records of a source's log that a backup copies.
-pub(crate) struct Bounds {
+pub(crate) struct SourceBounds {
     /// From the log start offset to the append offset. So they include evicted records and open transactions.
     pub(crate) offsets: Range<Offset>,
     /// The records below this offset were removed on purpose. Those from here to the log start offset are lost, so a

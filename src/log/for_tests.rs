@@ -4,8 +4,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::checking::dump::{DumpedEntry, dump_numbered_index};
-use super::checking::dump_blocks::dump_blocks_of;
+use super::checking::dump::{DumpedEntry, dump_blocks_of, dump_numbered_index};
 use super::checking::repair::plan_in;
 use super::segment::pack::writer::PackLayout;
 use super::system::dir::LogDir;
@@ -14,8 +13,8 @@ use super::writing::batch::Origin;
 use super::{Append, Appended, Log, LogConfig, LogError, LogName, LogSet, Offset, PackOptions};
 
 pub use super::catalog::{GroupReset, GroupStatus, ResetOptions, ResetTo};
+pub use super::checking::dump::DumpedBlock;
 pub use super::checking::dump::EntryState;
-pub use super::checking::dump_blocks::DumpedBlock;
 pub use super::checking::repair::repair_on;
 pub use super::checking::repair_plan::Plan;
 pub use super::checking::verify::verify_on;

@@ -14,7 +14,7 @@
 //! 2. `WriteGroup::add` (`writing/group.rs`) checks each batch, and starts a new segment if the last is full.
 //!    A batch that has no company takes `append_alone` in that file instead.
 //! 3. `Writer::stage` (`writing/writer.rs`) gives the record its offset, and encodes its frame into a buffer
-//!    (`format/frame/encode.rs`). `Writer::write_staged` (`writing/writer/write_path.rs`) does the rest.
+//!    (`format/frame/encode.rs`). `Writer::write_staged` (`writing/writer.rs`) does the rest.
 //! 4. `Store::append` writes the buffer, and `Store::sync` makes it durable if the log's `SyncPolicy` says so.
 //! 5. `MappedIndex::store` (`index/mapped.rs`) adds the record's entry to the index.
 //! 6. `Segment::publish` shows the record to readers. Only now does the append return.
@@ -34,28 +34,14 @@
 //! as durable as the policy promises. A cluster node's files differ, as `Role` in `writing/writer.rs` explains.
 //!
 //! The log's other methods are in the folder `log`. Begin with `open.rs`, which recovers from a crash, and
-//! `removal.rs`, which removes old segments.
+//! `maintenance.rs`, which removes and replaces old segments.
 
 mod committed_log;
-mod consensus;
-mod deletion;
-mod losses;
+mod maintenance;
 mod open;
-mod outcomes;
-mod own_stores;
-mod packs;
 pub(crate) mod producers;
-mod removal;
-mod repair;
-mod replica_access;
-mod reset;
-#[cfg(feature = "program")]
-mod scrub;
 mod server_access;
-mod status;
 mod tailing_readers;
-mod time_index;
-mod withholding;
 
 use std::mem;
 use std::ops::Range;
@@ -67,9 +53,11 @@ use std::time::Duration;
 use self::tailing_readers::TailingReaders;
 use crate::log::catalog::{EvictionWatch, LogsFolder};
 use crate::log::format::record::{NewRecord, Record};
+use crate::log::reading::ends::Ends;
 use crate::log::reading::record_iter::RecordIter;
 use crate::log::reading::scan::Scan;
-use crate::log::reading::view::{LogStart, View};
+use crate::log::reading::time_search::stable_offset_at_time;
+use crate::log::reading::view::{LogStart, SegmentInfo, View};
 use crate::log::system::dir::LogDir;
 use crate::log::system::threading::{Mutex, MutexGuard};
 use crate::log::system::writer_lock::WriterLock;
@@ -81,7 +69,7 @@ use crate::log::writing::group_commit::GroupCommit;
 use crate::log::writing::writer::{Appended, WriteBuffer, Writer};
 
 pub(crate) use self::committed_log::CommittedLog;
-pub(crate) use self::outcomes::StableHold;
+pub(crate) use self::server_access::StableHold;
 
 /// A log that is open for appending and reading. Threads share it by reference or in an `Arc`.
 ///
@@ -351,6 +339,79 @@ impl Drop for Log {
         if let Err(error) = self.close() {
             tracing::error!(%error, dir = %self.dir.path.display(), "closing the log failed");
         }
+    }
+}
+
+/// What a log can tell about itself: its configuration, its sizes, and the times of its records.
+impl Log {
+    /// The configuration that the log was opened with.
+    #[must_use]
+    pub(crate) fn config(&self) -> &LogConfig {
+        &self.config
+    }
+
+    /// The recovery report: the problems that opening the log found and repaired.
+    #[must_use]
+    pub fn recovery(&self) -> &Recovery {
+        &self.recovery
+    }
+
+    /// All segments, in order.
+    #[must_use]
+    pub(crate) fn segments(&self) -> Vec<SegmentInfo> {
+        self.view.infos()
+    }
+
+    /// The base offset of the active segment.
+    pub(crate) fn active_base(&self) -> Offset {
+        self.view.segments().last().map_or(Offset(0), |active| active.base)
+    }
+
+    /// The free space on the log's disk; `u64::MAX` if that is unknown.
+    pub(crate) fn available_bytes(&self) -> u64 {
+        let files = self.view.segments().last().and_then(|active| active.files().ok());
+        files.and_then(|files| files.store.available_bytes()).unwrap_or(u64::MAX)
+    }
+
+    /// The size of all frames and index entries.
+    #[must_use]
+    pub(crate) fn size_bytes(&self) -> u64 {
+        self.view.size_bytes()
+    }
+
+    /// The timestamps and checksums of the oldest and the newest record.
+    ///
+    /// # Errors
+    /// A failed read.
+    pub(crate) fn ends(&self) -> Result<Ends, LogError> {
+        Ends::of(&self.view)
+    }
+
+    /// The newest record's timestamp in Unix microseconds, even if that record has been removed
+    /// since. An appended record with an older timestamp gets this one instead. `None` if no record
+    /// has had a timestamp yet. Costs one atomic load.
+    #[must_use]
+    pub(crate) fn last_timestamp_us(&self) -> Option<u64> {
+        Some(self.view.last_timestamp_us()).filter(|time| *time > 0)
+    }
+
+    /// The first offset whose timestamp is `timestamp_us` (Unix microseconds) or later; the
+    /// end of the readable records if there is none.
+    ///
+    /// # Errors
+    /// `Evicted` if that may be the offset of an evicted record, or a failed read.
+    pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
+        let found = self.local_offset_at_time(timestamp_us)?;
+        let first_readable = self.first_readable();
+        if found <= first_readable {
+            EvictionWatch::new(&self.dir, None).check_time(first_readable, timestamp_us)?;
+        }
+        Ok(found)
+    }
+
+    /// Like [`Log::offset_at_time`], but searches only the records on the disk.
+    pub(super) fn local_offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
+        stable_offset_at_time(&self.view, timestamp_us)
     }
 }
 

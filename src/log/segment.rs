@@ -25,29 +25,22 @@
 //! | file | job |
 //! | --- | --- |
 //! | `opening`, `open_files` | opens the files on demand, and bounds how many stay open |
-//! | `record_search` | finds a record without a usable entry, and the start of a scan |
+//! | `record_search` | finds a record without a usable entry, the start of a scan, a record's time, and its stored batch |
 //! | `segment_list` | the segments of a log, in order |
-//! | `pack`, `packed`, `all_frames` | *packs*: sealed segments that were rewritten, to compress or compact them |
-//! | `batch_lookup` | *stored batches*: frames that hold a whole batch of a Kafka producer |
-//! | `sizes`, `record_summary` | sizes and times, for retention |
-//! | `own_store`, `lost_store`, `withheld` | stores that were removed or replaced from outside |
+//! | `pack`, `packed` | *packs*: sealed segments that were rewritten, to compress or compact them |
+//! | `own_store` | recognizes a store that was replaced from outside |
+//! | `bounds` | the file that shows a lost first or last segment |
 //! | `known_position` | reads a frame for recovery and `verify` |
 
-mod all_frames;
-mod batch_lookup;
 pub(super) mod bounds;
 mod known_position;
-mod lost_store;
 pub(in crate::log) mod open_files;
 mod opening;
 pub(in crate::log) mod own_store;
 pub(in crate::log) mod pack;
 mod packed;
-mod record_search;
-pub(in crate::log) mod record_summary;
+pub(super) mod record_search;
 pub(in crate::log) mod segment_list;
-mod sizes;
-mod withheld;
 
 use std::cell::RefCell;
 use std::io;
@@ -63,14 +56,14 @@ use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::sections::SECTION_BYTES;
 use crate::log::frames::frame_error::FrameError;
-use crate::log::index::SparseIndex;
+use crate::log::index::{ENTRY_BYTES, SparseIndex};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::read_full;
 use crate::log::system::threading::AtomicU64;
 use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
 
-pub(super) use self::all_frames::Item;
 pub(super) use self::known_position::{corruption, read_frame_at};
+pub(super) use self::packed::Item;
 
 /// The longest frame that is read in one call where the index says it is. A longer one has its checksum verified piece
 /// by piece first, since a damaged index could ask for any amount of memory.
@@ -301,5 +294,42 @@ impl Segment {
     /// The error for a failed read of the store.
     pub(in crate::log) fn io(&self, error: io::Error) -> LogError {
         LogError::io("read", &self.store_path(), error)
+    }
+}
+
+/// The sizes of a segment, for status reports and for retention.
+impl Segment {
+    /// The size of the entries in the index.
+    pub(super) fn index_bytes(&self) -> u64 {
+        if self.is_withheld() {
+            return 0;
+        }
+        if self.pack.is_some() { ENTRY_BYTES } else { self.extent().n_records * ENTRY_BYTES }
+    }
+
+    /// The size of the records' frames, uncompressed. In a plain segment, a stored batch counts with its stored size.
+    pub(super) fn frame_bytes(&self) -> u64 {
+        self.pack.as_ref().map_or_else(|| self.extent().end, |head| head.frame_bytes)
+    }
+
+    /// The bytes that count towards a size limit, without the index. A pack may count fewer than it has.
+    pub(super) fn counted_bytes(&self) -> u64 {
+        self.pack.as_ref().and_then(|head| head.count).unwrap_or(self.extent().end)
+    }
+
+    /// Where the frame at `offset` starts; for a later offset than its records have, where they end. In a pack this
+    /// is an estimate, as if all offsets had frames of one size.
+    pub(super) fn position_of(&self, offset: Offset) -> Result<u64, LogError> {
+        let n_offsets = self.extent().n_records;
+        let n_before = offset.since(self.base);
+        if n_before >= n_offsets {
+            return Ok(self.frame_bytes());
+        }
+        let files = self.files()?;
+        if files.pack.is_some() {
+            let share = u128::from(self.frame_bytes()) * u128::from(n_before);
+            return Ok((share / u128::from(n_offsets)) as u64);
+        }
+        self.end_before(&files, offset)
     }
 }

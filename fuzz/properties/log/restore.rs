@@ -14,7 +14,7 @@ use super::journal::pieces;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::catalog::{Change, Extent, LogEntry, LogSettings};
-use crate::log::copies::promotion_plan::PromotionPlan;
+use crate::log::copies::backup::notes::PromotionPlan;
 use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
 use crate::log::format::frame;
 use crate::log::format::message::MessageReader;
@@ -105,7 +105,7 @@ fn append(dir: &Path, chunks: Vec<Chunk>) -> bool {
             values.insert(record.offset, record.value.to_vec());
             rest = others;
         }
-        log.append_chunk(chunk, layout, MAX_RECORD_BYTES).expect("a verified chunk is REJECTED");
+        chunk.append_to(&log, layout, MAX_RECORD_BYTES).expect("a verified chunk is REJECTED");
     }
     log.close().expect("closed");
     drop(log);

@@ -6,12 +6,9 @@
 //! - The file says that a copy has reached an end only after those records are synced.
 //! - A partition that fails doesn't stop the others.
 
-mod attempts;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::groups;
 use super::lanes::Lanes;
 use super::notes::Notes;
 use super::partition::{CopyState, Partition};
@@ -19,16 +16,17 @@ use super::removed::OldLogs;
 use super::settings::{CopyFacts, translate};
 use super::source::{Listing, SourceCluster, SourceTopic};
 use super::summary::Comparison;
-use super::unfinished::Unfinished;
+use super::{check, groups, transfer};
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, PartitionId};
 use crate::error::StableCode;
-use crate::log::copies::backup::kafka_source::KafkaSource;
+use crate::log::copies::backup::notes::{KafkaSource, Progress};
 use crate::log::node::replica::MAX_FRAME_BYTES;
-use crate::log::{Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName};
+use crate::log::{Catalog, Cursor, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName, Offset};
+use crate::text::time::now_us;
 
 /// What the passes of one run share.
 pub(crate) struct KafkaPass<'a> {
@@ -374,5 +372,304 @@ fn report(partitions: Vec<Partition>, backup: &Path, outcome: &mut Outcome) {
             failure = BackupError::InManyPartitions { n_others, cause: Box::new(failure) };
         }
         outcome.failures.push(failure);
+    }
+}
+
+/// A pass ends after this many attempts that finish no partition, even if Kafka's compaction keeps up with the
+/// producers. The other attempts don't count: in a large cluster, retention moves the start of many partitions while
+/// they wait.
+const MAX_FRUITLESS_ATTEMPTS: usize = 5;
+
+fn due(partitions: &mut [Partition]) -> Vec<&mut Partition> {
+    partitions.iter_mut().filter(|partition| partition.is_due).collect()
+}
+
+/// Calls `attempt` with its number until no partition is due. If that doesn't happen, the remaining ones fail.
+fn repeat(
+    partitions: &mut [Partition],
+    mut attempt: impl FnMut(usize, &mut [Partition]) -> Result<(), BackupError>,
+) -> Result<(), BackupError> {
+    let mut n_fruitless = 0;
+    for number in 0.. {
+        let n_due = due(partitions).len();
+        if n_due == 0 || n_fruitless == MAX_FRUITLESS_ATTEMPTS {
+            break;
+        }
+        attempt(number, partitions)?;
+        n_fruitless += usize::from(due(partitions).len() == n_due);
+    }
+    for partition in due(partitions) {
+        let log = partition.entry.name.clone();
+        partition.fail(KafkaCopyError::Behind { log }.into());
+    }
+    Ok(())
+}
+
+/// Brings the copies of a pass up to Kafka's ends.
+///
+/// That usually takes one attempt. A partition needs another one if it has got a new leader meanwhile, if Kafka's
+/// retention has moved its start, or if Kafka's compaction has removed records whose successors lie beyond the end that
+/// the attempt has copied to.
+impl KafkaPass<'_> {
+    /// Copies the partitions, and syncs them. Returns an error only for a failure that concerns all logs.
+    fn copy_partitions(
+        &mut self,
+        partitions: &mut [Partition],
+        catalog: &Catalog,
+        is_first: bool,
+    ) -> Result<(), BackupError> {
+        let session = self.session;
+        self.read_bounds(due(partitions))?;
+        self.create(
+            partitions.iter_mut().filter(|it| catalog.get(&it.entry.name).is_err()).collect(),
+        )?;
+        self.check(due(partitions))?;
+
+        if is_first {
+            let n_missing =
+                due(partitions).iter().map(|it| it.n_missing()).fold(0, u64::saturating_add);
+            session.observer.begin_progress(n_missing);
+        }
+        let copied = repeat(partitions, |attempt, partitions| {
+            if attempt > 0 {
+                self.read_bounds(due(partitions))?;
+                self.check(due(partitions))?;
+            }
+            self.copy_once(due(partitions))
+        });
+        session.observer.end_progress();
+        copied?;
+
+        let is_behind = |failure: &BackupError| failure.code() == StableCode::IncompleteCopy;
+        let behind = partitions.iter().filter(|it| it.failure.as_ref().is_some_and(is_behind));
+        self.unfinished.add(&session, behind.map(|it| it.entry.name.clone()).collect())
+    }
+
+    /// Compares with Kafka the copies that haven't been compared with their partitions' present leaders.
+    fn check(&self, mut partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
+        let session = self.session;
+        partitions.retain(|partition| !partition.is_checked());
+        self.lanes.run(partitions, |client, batch| check::check_all(&session, client, batch))
+    }
+
+    fn read_bounds(&self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
+        if partitions.is_empty() {
+            return Ok(());
+        }
+        let requested_us = now_us();
+        let ids = Vec::from_iter(partitions.iter().map(|partition| partition.id.clone()));
+        let bounds = self.lanes.client().offsets(&ids)?;
+        for (partition, bounds) in partitions.into_iter().zip(bounds) {
+            partition.failure = None;
+            partition.source_us = requested_us;
+            match bounds {
+                Ok(bounds) => partition.source = bounds,
+                Err(error) => partition.fail(error.into()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates empty logs at Kafka's log start offsets. A partition whose bounds aren't known gets one, too, so that
+    /// its topic has no hole.
+    fn create(&mut self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
+        if partitions.is_empty() {
+            return Ok(());
+        }
+        let mut logs: Vec<(LogEntry, Offset)> = Vec::new();
+        for partition in partitions {
+            partition.progress = Progress { max_end: partition.log_start(), ..Progress::default() };
+            self.saved.logs.insert(partition.entry.id, partition.progress);
+            logs.push((partition.entry.clone(), partition.log_start()));
+        }
+        self.save()?;
+        self.session.own(self.session.backup.create_all(&logs))
+    }
+
+    fn copy_once(&mut self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
+        let session = self.session;
+        let mut busy = Vec::new();
+        for partition in self.admit(partitions)? {
+            partition.progress.max_end = partition.missing().end;
+            if !partition.has_work(session.options.prunes) {
+                partition.note_end();
+                continue;
+            }
+            if partition.copied().is_empty() {
+                partition.is_fresh = true;
+                partition.note_complete(partition.source_us);
+            }
+            self.saved.logs.insert(partition.entry.id, partition.progress);
+            partition.is_written = true;
+            busy.push(partition);
+        }
+        if busy.is_empty() {
+            return Ok(());
+        }
+        let begun = busy.iter().filter(|it| it.entry.settings.compact && it.copied().is_empty());
+        self.unfinished.add(&session, begun.map(|it| it.entry.name.clone()).collect())?;
+        self.save()?;
+        self.lanes.run(busy, |client, batch| transfer::transfer_all(&session, client, batch))
+    }
+
+    /// Returns the partitions whose copies can be continued from Kafka's bounds, and fails the others.
+    fn admit<'p>(
+        &mut self,
+        partitions: Vec<&'p mut Partition>,
+    ) -> Result<Vec<&'p mut Partition>, BackupError> {
+        let mut admitted = Vec::new();
+        let mut stale = Vec::new();
+        for partition in partitions {
+            partition.is_due = false;
+            let is_stale = self.is_stale(partition);
+            match partition.tolerate(is_stale)? {
+                Some(true) => stale.push(partition),
+                Some(false) => admitted.push(partition),
+                None => {}
+            }
+        }
+        for of_topic in stale.chunk_by_mut(|one, next| one.id.topic == next.id.topic) {
+            self.discard(of_topic)?;
+        }
+        admitted.extend(stale);
+        admitted.iter_mut().for_each(|partition| partition.note_checked());
+        Ok(admitted)
+    }
+
+    /// Whether the copy may have keys whose delete markers it would never get. Fails unless that loss is accepted.
+    fn is_stale(&self, partition: &Partition) -> Result<bool, BackupError> {
+        partition.check_end()?;
+        let Some(loss) = partition.find_loss(now_us()) else { return Ok(false) };
+        if !self.session.options.accepts_loss {
+            return Err(loss);
+        }
+        Ok(partition.entry.settings.compact || partition.progress.expires_us.is_some())
+    }
+
+    /// Replaces the stale copies of one topic's partitions with empty logs.
+    fn discard(&mut self, partitions: &mut [&mut Partition]) -> Result<(), BackupError> {
+        self.unfinished.discard(&self.session, partitions)?;
+        for partition in partitions.iter_mut() {
+            let start = partition.log_start();
+            partition.copy = Some(CopyState { offsets: start..start, ..CopyState::default() });
+            tracing::warn!(
+                "the copy of {} may have missed deletes, so the partition is copied again",
+                partition.entry.name
+            );
+        }
+        self.create(partitions.iter_mut().map(|partition| &mut **partition).collect())
+    }
+}
+
+// Tracks the compacted partitions whose copies may lack keys: those that are copied from their start, and those that
+// haven't caught up with Kafka's compaction.
+//
+// Invariant: the backup is marked as incomplete for as long as it has such a copy, also after a kill.
+
+/// The copies that this run still has to finish.
+#[derive(Default)]
+pub(super) struct Unfinished {
+    logs: BTreeSet<LogName>,
+    /// The cursors that each discarded copy had. Kafka may not tell the offsets of all these groups again.
+    cursors: BTreeMap<LogName, Vec<Cursor>>,
+    /// Whether the backup is marked as incomplete only because of these copies.
+    has_marked: bool,
+}
+
+impl Unfinished {
+    /// Marks the backup as incomplete until a pass has copied these logs without a failure.
+    pub(super) fn add(
+        &mut self,
+        session: &Session<'_>,
+        logs: Vec<LogName>,
+    ) -> Result<(), BackupError> {
+        if logs.is_empty() {
+            return Ok(());
+        }
+        self.logs.extend(logs);
+        self.has_marked |= !session.own(session.backup.is_incomplete())?;
+        session.own(session.backup.mark_incomplete())
+    }
+
+    /// Takes partitions of one topic out of the backup, so that they can be copied again. Only `--prune` deletes them.
+    pub(super) fn discard(
+        &mut self,
+        session: &Session<'_>,
+        partitions: &mut [&mut Partition],
+    ) -> Result<(), BackupError> {
+        self.add(session, partitions.iter().map(|it| it.entry.name.clone()).collect())?;
+        let catalog = session.own(session.backup.catalog())?;
+        let mut kept = Vec::new();
+        for partition in partitions {
+            let Ok(mut log) = catalog.get(&partition.entry.name).cloned() else { continue };
+            self.cursors.entry(log.name.clone()).or_default().extend(log.cursors().cloned());
+            if session.options.prunes || partition.copied().is_empty() {
+                session.own(session.backup.delete(&log.name))?;
+                partition.report.n_pruned += partition.copied().end.since(partition.copied().start);
+            } else {
+                log.id = LogId::random();
+                partition.report.set_aside = Some(session.backup.path_of(&log));
+                kept.push(log);
+            }
+        }
+        session.set_aside(&kept, "has to be copied again")
+    }
+
+    /// Gives their cursors back to the discarded partitions that were copied again.
+    fn restore_cursors(
+        &mut self,
+        session: &Session<'_>,
+        partitions: &[Partition],
+    ) -> Result<(), BackupError> {
+        let mut entries = Vec::new();
+        for partition in partitions.iter().filter(|partition| partition.failure.is_none()) {
+            let Some(mut cursors) = self.cursors.remove(&partition.entry.name) else { continue };
+            for cursor in &mut cursors {
+                cursor.offset = cursor.offset.min(partition.copied().end);
+            }
+            entries.push(partition.entry.with_cursors(cursors));
+        }
+        if !entries.is_empty() {
+            session.own(session.backup.update(&entries, None))?;
+        }
+        Ok(())
+    }
+
+    /// Removes the mark once the last of the logs is copied. The caller must have stored their settings, because a
+    /// server would apply a size limit that hasn't been raised yet.
+    pub(super) fn finish(
+        &mut self,
+        session: &Session<'_>,
+        partitions: &[Partition],
+    ) -> Result<(), BackupError> {
+        for partition in partitions.iter().filter(|partition| partition.failure.is_none()) {
+            self.logs.remove(&partition.entry.name);
+        }
+        if self.logs.is_empty() && std::mem::take(&mut self.has_marked) {
+            session.own(session.backup.mark_complete())?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::kafka::PartitionId;
+
+    #[test]
+    fn attempts_go_on_while_they_finish_partitions_and_then_the_rest_fails() {
+        let new = |partition: u32| {
+            let id = PartitionId { topic: "a".to_owned(), partition };
+            Partition::new(id, None, LogEntry::default())
+        };
+        let mut partitions = Vec::from_iter((0..21).map(new));
+        let repeated = repeat(&mut partitions, |attempt, partitions| {
+            partitions[attempt.min(19)].is_due = false;
+            Ok(())
+        });
+        assert!(repeated.is_ok());
+        assert!(partitions[..20].iter().all(|it| !it.is_due && it.failure.is_none()));
+        assert_eq!(partitions[20].failure.as_ref().unwrap().code(), StableCode::IncompleteCopy);
     }
 }

@@ -1,19 +1,24 @@
-//! Copies the new records of a log that was checked.
+//! Brings a log that was checked up to date: copies its new records, prunes it, and finds the time of the copy.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::mpsc;
 use std::thread;
 
 use super::lanes::Share;
-use super::{BackupPass, Checked, Compared, Finished};
+use super::{BackupPass, Checked, Compared, Finished, Warning};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::{Copied, Outcome};
-use crate::backup::source::Bounds;
+use crate::backup::source::{Cut, SourceBounds};
 use crate::error::StableCode;
 use crate::log::copies::backup::LogCopy;
-use crate::log::{Cursor, Frames, GapList, LogEntry, LogError, ONLY_GAPS, Offset};
+use crate::log::copies::backup::notes::{AsOf, HiddenLogs};
+use crate::log::{
+    Catalog, Cursor, Frames, GapList, LogEntry, LogError, LogId, LogName, ONLY_GAPS, Offset,
+};
 use crate::text::time::now_us;
+use crate::text::words::quoted;
 
 /// The copy of a compacted log fails once it has been extended this often without coming closer to being whole.
 const MAX_FRUITLESS_EXTENSIONS: usize = 3;
@@ -45,7 +50,7 @@ impl Race {
 /// A copy that has got its source's new records.
 struct CaughtUp {
     /// The source's newest bounds, which are no older than the copy's start.
-    bounds: Bounds,
+    bounds: SourceBounds,
     /// Whether the source has lost files with some of those records.
     has_passed_files: bool,
 }
@@ -145,7 +150,7 @@ impl BackupPass<'_> {
         &self,
         log: &LogEntry,
         copy: &mut LogCopy,
-        bounds: &Bounds,
+        bounds: &SourceBounds,
         prunes: bool,
         finished: &mut Finished,
     ) -> Result<(), BackupError> {
@@ -209,7 +214,7 @@ impl BackupPass<'_> {
     }
 
     /// Opens the backup's log, and creates it if need be. An existing copy was `checked` against these bounds.
-    fn open(&self, log: &LogEntry, checked: Option<&Bounds>) -> Result<LogCopy, BackupError> {
+    fn open(&self, log: &LogEntry, checked: Option<&SourceBounds>) -> Result<LogCopy, BackupError> {
         self.create_copy(log, || Ok(self.read_source(log, Offset(0), false)?.0.offsets.start))?;
         self.own(self.backup.update_codec(log))?;
         let mut copy = self.own(self.backup.open_log(log))?;
@@ -372,5 +377,232 @@ impl BackupPass<'_> {
                 Ok(())
             })
         })
+    }
+}
+
+/// Removes the records and the logs that the source has removed.
+///
+/// A source also lacks logs after a restore of one topic or of an older copy, and after damage to its catalog. So a log
+/// counts as deleted only if the source has written down its id. A log with damage on either side isn't pruned, because
+/// the damage may be why its source begins later.
+impl BackupPass<'_> {
+    /// Whether the run may remove records from this copy. Segments that the copy has lost are no obstacle once the
+    /// source has removed them.
+    pub(super) fn may_prune(&self, copy: &LogCopy, bounds: &SourceBounds) -> bool {
+        let is_source_intact = bounds.damage.is_none() && bounds.removed_to == bounds.offsets.start;
+        let is_copy_intact = copy.lost_end().is_none()
+            && copy.lost_start().is_none_or(|lost| lost.end <= bounds.removed_to);
+        self.options.prunes && is_source_intact && is_copy_intact
+    }
+
+    /// Removes the segments that the source has removed from the copies of these logs, and returns their starts.
+    pub(super) fn prune_records(
+        &self,
+        logs: &[Checked],
+    ) -> Result<Vec<(LogId, Offset)>, BackupError> {
+        let mut starts = Vec::new();
+        for log in logs.iter().filter(|log| log.has_prunable) {
+            let mut copy = self.own(self.backup.open_log(&log.entry))?;
+            let had_hole = copy.has_hole();
+            let offsets =
+                self.own(copy.prune(log.bounds.removed_to).and_then(|()| copy.finish()))?;
+            // The count of pruned records begins after a hole.
+            if had_hole {
+                self.observer.note(&format!(
+                    "log {}: the segments before the lost one are pruned, since the source has removed those records",
+                    log.entry.name
+                ));
+            }
+            starts.push((log.entry.id, offsets.start));
+        }
+        Ok(starts)
+    }
+
+    /// With `--prune`, deletes the copies of those `lacking` logs that the source has deleted, and warns of the others.
+    /// Otherwise the first pass prints a note about each of them.
+    pub(super) fn prune_logs(
+        &self,
+        lacking: &[LogName],
+        is_first: bool,
+        outcome: &mut Outcome,
+    ) -> Result<(), BackupError> {
+        // Don't prune after a mismatch. The source may have been restored from an older backup that never had these
+        // logs, and these may be their only copies.
+        if !self.options.prunes || outcome.find_mismatch().is_some() {
+            if is_first {
+                for name in lacking {
+                    let note = format!("the source no longer has {name}; the backup keeps it");
+                    self.observer.note(&note);
+                }
+            }
+            return Ok(());
+        }
+        if lacking.is_empty() {
+            return Ok(());
+        }
+
+        let catalog = self.own(self.backup.catalog())?;
+        let lacking = Vec::from_iter(lacking.iter().filter_map(|name| catalog.get(name).ok()));
+        let ids = Vec::from_iter(lacking.iter().map(|log| log.id));
+        let deleted_ids = BTreeSet::from_iter(self.source.deleted_among(&ids)?);
+        let (deleted, kept): (Vec<_>, Vec<_>) =
+            lacking.into_iter().partition(|log| deleted_ids.contains(&log.id));
+        for log in deleted {
+            self.own(self.backup.prune_log(log))?;
+            outcome.logs.push(Copied { name: log.name.clone(), ..Copied::default() });
+        }
+        self.warn_of_kept(&kept, &*self.own(self.backup.catalog())?);
+        Ok(())
+    }
+
+    /// Says once for each topic or partition that it is kept, and how to delete it.
+    fn warn_of_kept(&self, kept: &[&LogEntry], catalog: &Catalog) {
+        let kept_ids = BTreeSet::from_iter(kept.iter().map(|log| log.id));
+        let mut topics = BTreeSet::new();
+        for log in kept.iter().filter(|log| self.is_new_warning(log, Warning::Kept)) {
+            let topic = log.name.topic_name();
+            if topics.contains(&topic) {
+                continue;
+            }
+            let is_whole = catalog.logs_of_topic(&topic).all(|log| kept_ids.contains(&log.id));
+            let (kind, name) = if is_whole { ("topic", &topic) } else { ("log", &log.name) };
+            let command = format!("{kind}s delete");
+            let words = if name.as_str().starts_with('-') {
+                format!("--yes -- {name}")
+            } else {
+                format!("{name} --yes")
+            };
+            tracing::warn!(
+                "{kind} {name} isn't pruned: the source lacks it, but has no record of deleting it, so this may be \
+                 its only copy. If it was deleted, `proglog -d {} {command} {words}` removes it from the backup",
+                quoted(self.path.as_os_str())
+            );
+            if is_whole {
+                topics.insert(topic);
+            }
+        }
+    }
+}
+
+/// Decides up to which time a copy lacks no record, and which logs hold that time back.
+///
+/// A log has *stalled* if a pass has failed for it, even only for lack of old records, or if the copy has it and a flag
+/// or an ACL leaves it out. So have the logs that an ACL has always hidden, unless they aren't wanted. A log that the
+/// source no longer has hasn't stalled.
+impl BackupPass<'_> {
+    /// Stores the time that the source had before the cut was read, unless a log has stalled. The backup must have that
+    /// cut. The pass was to copy the logs `selected`, and has left out the logs `excluded`.
+    pub(super) fn store_time(
+        &self,
+        of_source: AsOf,
+        selected: &[LogName],
+        excluded: &[LogEntry],
+        finished: &[Finished],
+        outcome: &Outcome,
+    ) -> Result<(), BackupError> {
+        // The time would mark the directory as a copy, and so keep its own server from starting.
+        if !outcome.has_only_damage() && self.backup.is_in_service() {
+            return Ok(());
+        }
+
+        let current = finished.iter().filter(|log| log.is_complete).map(|log| &log.entry.name);
+        let current = BTreeSet::from_iter(current);
+        let failed = outcome.failures.iter().filter_map(BackupError::log);
+        let mut stalled = BTreeSet::from_iter(failed.filter(|log| !current.contains(log)).cloned());
+        stalled.extend(outcome.hidden.iter().cloned());
+        let lacking = finished.iter().filter(|log| log.lack.is_some() || log.has_passed_cursor);
+        stalled.extend(lacking.map(|log| log.entry.name.clone()));
+
+        // Each of the copy's other logs is either left out, or gone from the source.
+        let mut as_of = of_source;
+        let catalog = self.own(self.backup.catalog())?;
+        let selected = BTreeSet::from_iter(selected);
+        let excluded_ids = BTreeSet::from_iter(excluded.iter().map(|log| log.id));
+        let is_begun =
+            |own: &&LogEntry| !own.name.is_default() || self.backup.has_default_records();
+        let is_other =
+            |own: &&LogEntry| !selected.contains(&own.name) && !stalled.contains(&own.name);
+        let others = Vec::from_iter(catalog.logs().filter(is_begun).filter(is_other));
+        let mut unlisted = Vec::new();
+        for own in others {
+            if excluded_ids.contains(&own.id) {
+                stalled.insert(own.name.clone());
+            } else if self.options.selects(&own.name) {
+                // The pass has asked the source about this log, and hasn't failed.
+                as_of.deleted.insert(own.name.clone());
+            } else {
+                unlisted.push(own);
+            }
+        }
+        for (own, is_deleted) in self.ask_if_deleted(unlisted)? {
+            let logs = if is_deleted { &mut as_of.deleted } else { &mut stalled };
+            logs.insert(own.name.clone());
+        }
+        // A call that a signal has ended says nothing about its log.
+        self.stop.check()?;
+
+        if !stalled.is_empty() {
+            as_of.time_us = as_of.time_us.min(self.time_of_stalled(&stalled));
+        }
+        let never_copied = excluded.iter().filter(|log| !stalled.contains(&log.name));
+        as_of.excluded.extend(never_copied.map(|log| log.name.clone()));
+        as_of.only = self.options.listed().cloned().or(as_of.only);
+        as_of.deleted.retain(|log| catalog.get(log).is_ok());
+        as_of.stalled.retain(|log| self.options.selects(log));
+        as_of.stalled.extend(stalled);
+        self.put_time(&as_of)
+    }
+
+    /// Adds what the copy doesn't get from a source with this cut. A source that is itself a copy has stated its own.
+    pub(super) fn with_omissions(&self, mut as_of: AsOf, cut: &Cut) -> AsOf {
+        as_of.has_stored_access |= cut.has_stored_access;
+        let has_missing = cut.hides_logs || as_of.hidden == HiddenLogs::Missing;
+        if self.options.only.is_some() {
+            as_of.hidden = HiddenLogs::None;
+        } else if has_missing && self.options.is_visible_only {
+            as_of.hidden = HiddenLogs::Unwanted;
+        } else if cut.hides_logs {
+            as_of.hidden = HiddenLogs::Missing;
+            as_of.time_us = as_of.time_us.min(self.time_of_hidden());
+        }
+        as_of
+    }
+
+    /// Notes a log that has kept the whole backup at its previous cut. A directory in service gets no mark for that.
+    pub(super) fn store_overtaken(&self, log: &LogName) -> Result<(), BackupError> {
+        if self.backup.is_in_service() {
+            return Ok(());
+        }
+        let mut as_of = self.backup.as_of().unwrap_or_default();
+        as_of.time_us = self.time_of_stalled(&BTreeSet::from([log.clone()]));
+        as_of.stalled.insert(log.clone());
+        self.put_time(&as_of)
+    }
+
+    fn put_time(&self, as_of: &AsOf) -> Result<(), BackupError> {
+        self.own(self.backup.put_as_of(as_of))?;
+        self.observer.note_time(as_of);
+        Ok(())
+    }
+
+    /// The copy's previous time, unless that didn't include the hidden logs.
+    fn time_of_hidden(&self) -> Option<u64> {
+        let previous = self.backup.as_of()?;
+        let were_left_out = previous.hidden == HiddenLogs::Unwanted || previous.only.is_some();
+        if were_left_out { None } else { previous.time_us }
+    }
+
+    /// The copy's previous time, unless that didn't include one of these logs.
+    fn time_of_stalled(&self, stalled: &BTreeSet<LogName>) -> Option<u64> {
+        let previous = self.backup.as_of()?;
+        let was_left_out = |log: &LogName| {
+            previous.excluded.contains(log)
+                || previous.only.as_ref().is_some_and(|only| !only.covers(log))
+        };
+        if stalled.difference(&previous.stalled).any(was_left_out) {
+            None
+        } else {
+            previous.time_us
+        }
     }
 }

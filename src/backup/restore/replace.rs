@@ -7,19 +7,14 @@
 //!
 //! The server swaps only if each live log ends where its copy does. So no timing here can lose a record.
 
-mod limits;
 mod live;
-mod merging;
 mod missing_schemas;
-mod producers;
 mod schemas;
 mod topic;
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-pub(crate) use self::missing_schemas::MissingSchema;
-use self::producers::SeenProducers;
-pub(crate) use self::topic::Topic;
 use super::directory::SourceDir;
 use super::error::RestoreError;
 use super::options::Options;
@@ -32,6 +27,9 @@ use crate::log::copies::restore::source::SourceLog;
 use crate::log::copies::restore::{MAX_PAUSE, RestoredLog, Swap};
 use crate::log::{GroupSummary, LogId, LogName};
 use crate::wire::v1::CheckRestoreResponse;
+
+pub(crate) use self::missing_schemas::MissingSchema;
+pub(crate) use self::topic::Topic;
 
 /// A pass that is this short leaves so few records that the next one fits into a pause.
 const SHORT_PASS: Duration = Duration::from_secs(1);
@@ -320,4 +318,45 @@ fn may_pass(error: &RestoreError) -> bool {
     error.is(StableCode::TopicBusy)
         || error.is(StableCode::TransactionOpen)
         || matches!(error, RestoreError::RunningProducers { .. } | RestoreError::OlderNode)
+}
+
+// The producers that a swap could mislead, as the server has listed them during a run.
+//
+// A server lists only the connections that have appended since it has started, or has become the leader. So after a
+// restart, a producer that is missing from the list may still be running.
+
+/// For each topic that has had producers: the last list with any.
+#[derive(Default)]
+struct SeenProducers(BTreeMap<String, Seen>);
+
+struct Seen {
+    /// The id of the server's list.
+    list_id: u64,
+    /// The ids and addresses of the producers.
+    clients: Vec<String>,
+}
+
+impl SeenProducers {
+    fn note(&mut self, checked: &CheckRestoreResponse) {
+        for of_topic in checked.producers.chunk_by(|one, next| one.topic == next.topic) {
+            let clients = of_topic.iter().map(|it| format!("{:?} at {}", it.client_id, it.address));
+            let seen = Seen { list_id: checked.producers_id, clients: clients.collect() };
+            // An earlier list with another id may have had further producers, so it stays.
+            let kept = self.0.get(&of_topic[0].topic).is_some_and(|it| it.list_id != seen.list_id);
+            if !kept {
+                self.0.insert(of_topic[0].topic.clone(), seen);
+            }
+        }
+    }
+
+    /// What speaks against a swap of this topic. `now` is the newest response, which has been noted.
+    fn risk(&self, topic: &LogName, now: &CheckRestoreResponse) -> Option<RestoreError> {
+        let seen = self.0.get(topic.as_str())?;
+        let clients = seen.clients.clone();
+        if seen.list_id != now.producers_id {
+            return Some(RestoreError::UnseenProducers { topic: topic.clone(), clients });
+        }
+        let is_listed = now.producers.iter().any(|it| it.topic == topic.as_str());
+        is_listed.then(|| RestoreError::RunningProducers { topic: topic.clone(), clients })
+    }
 }

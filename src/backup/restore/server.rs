@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::client::{CatalogVersion, ClientError};
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::copies::restore::{RestoredLog, Swap};
 use crate::log::{
     Frames, GroupSummary, LogEntry, LogId, LogName, LogSummary, Offset, TopicSummary,

@@ -10,7 +10,7 @@ use super::*;
 use crate::backup::tests::caller::Silent;
 use crate::client::{CatalogVersion, ClientError, Refusal};
 use crate::log::copies::backup::kept_ids::KeptIds;
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::copies::restore::live::records;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::copies::restore::{RestoredLog, Swap};

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::backup::{BackupError, Bounds, Cut, Observer, Source, SourceError};
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::backup::{BackupError, Cut, Observer, Source, SourceBounds, SourceError};
+use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::{
     CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, MissingFiles, Offset,
 };
@@ -56,11 +56,11 @@ impl Source for Directory<'_> {
         cut.map_err(of_source)
     }
 
-    fn bounds_to_copy(&self, log: &LogEntry, _: Offset) -> Result<Bounds, BackupError> {
+    fn bounds_to_copy(&self, log: &LogEntry, _: Offset) -> Result<SourceBounds, BackupError> {
         let reader = self.reader.read(log).map_err(of_source)?;
         let offsets = reader.lowest_offset()..reader.append_offset();
         let offsets = self.entry(&log.name)?.without_deleted(offsets);
-        Ok(Bounds { removed_to: offsets.start, offsets, record_bytes: 0, damage: None })
+        Ok(SourceBounds { removed_to: offsets.start, offsets, record_bytes: 0, damage: None })
     }
 
     fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {

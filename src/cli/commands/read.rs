@@ -10,10 +10,7 @@ mod cursor;
 #[cfg(feature = "program")]
 mod decoding;
 mod filter_args;
-mod follow;
 mod group;
-mod group_offsets;
-mod hints;
 mod latest;
 mod merge;
 #[cfg(not(feature = "program"))]
@@ -21,29 +18,27 @@ mod no_decoding;
 mod output;
 mod printer;
 mod range;
-mod range_args;
 mod reader;
 mod renderer;
 mod source;
 mod tail;
-mod terminal;
-mod unsearched;
-mod unused_flags;
 pub(crate) mod watchdog;
 
 use std::io::Write;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
 
-pub(crate) use self::args::ReadArgs;
 use self::chomp::chomped;
 use self::decoding::Decoder;
-use self::hints::Hints;
 #[cfg(not(feature = "program"))]
 use self::no_decoding as decoding;
 use self::output::RecordOutput;
 use self::reader::{Reader, describe};
 use self::source::Source;
 use crate::cli::parsing::local_time;
+use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -53,6 +48,8 @@ use crate::cli::target::Target;
 use crate::error::StableCode;
 use crate::log::{LogEntry, LogName};
 
+pub(crate) use self::args::ReadArgs;
+
 /// Prints the requested records.
 pub(crate) fn run(
     mut args: ReadArgs,
@@ -61,7 +58,7 @@ pub(crate) fn run(
 ) -> anyhow::Result<Exit> {
     args.complete(context)?;
     let decoders = decoders(&args, context)?;
-    unused_flags::note(&args, context);
+    args::note(&args, context);
     args.check(&context.log)?;
     local_time::note(context, args.offset.time_points());
 
@@ -184,4 +181,52 @@ fn find_log(source: &Source<'_>, name: &LogName) -> Result<LogEntry, Failure> {
         Target::Server(_) => {}
     }
     Ok(log)
+}
+
+// Notes on why a read of the default log shows nothing: the records are in a topic.
+
+/// How long `--follow` waits for a first record before the notes are due.
+const FOLLOW_DELAY: Duration = Duration::from_secs(1);
+
+/// What the notes need to know about a read.
+struct Hints {
+    context: Context,
+    server: ServerArgs,
+    is_search: bool,
+    has_written: Arc<AtomicBool>,
+}
+
+impl Hints {
+    /// Returns the hints to give once the read has ended. `--follow` has no end, so a thread gives them while it waits.
+    fn start(args: &ReadArgs, context: &Context, has_written: Arc<AtomicBool>) -> Option<Hints> {
+        // A command gets its records through a pipe of its own, which `has_written` doesn't see.
+        if context.quiet || args.count == Some(0) || args.merges() || !args.command.is_empty() {
+            return None;
+        }
+        let hints = Hints {
+            context: context.clone(),
+            server: args.server.clone(),
+            is_search: args.filter.is_search(),
+            has_written,
+        };
+        if !args.follow {
+            return Some(hints);
+        }
+        // The read doesn't depend on this thread.
+        let _ = thread::Builder::new().name("proglog-hints".to_owned()).spawn(move || {
+            thread::sleep(FOLLOW_DELAY);
+            hints.give();
+        });
+        None
+    }
+
+    fn give(self) {
+        if self.has_written.load(Ordering::Relaxed) {
+            return;
+        }
+        let Ok(target) = self.server.target(&self.context.root) else { return };
+        if !target.note_other_topics("read", &self.context) && self.is_search {
+            target.note_left_out("--topic searches one of them", &self.context);
+        }
+    }
 }

@@ -1,7 +1,6 @@
 //! `proglog verify`: reads whole logs and lists what is wrong; changes nothing.
 
 mod advice;
-mod all;
 mod checked;
 mod directory;
 

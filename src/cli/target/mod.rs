@@ -6,23 +6,20 @@
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
 
-mod backup_source;
 mod cursors;
 mod directory;
 mod logs;
 mod records;
-mod scans;
 mod sink;
-mod truncation;
 
 use std::path::Path;
 
 pub(crate) use self::directory::Directory;
 pub(super) use self::logs::entry_of;
-pub(super) use self::records::{Bounds, Resolved};
-pub(super) use self::scans::{OpenScan, Scanned, Take};
+pub(super) use self::records::{LogOffsets, Resolved};
+pub(super) use self::records::{OpenScan, Scanned, Take};
+pub(super) use self::records::{Removal, RemovedSegments, TruncatePoint, Truncation};
 pub(super) use self::sink::{Gap, ScanRequest, Sink};
-pub(super) use self::truncation::{Removal, RemovedSegments, TruncatePoint, Truncation};
 use super::reporting::place::Place;
 #[cfg(feature = "program")]
 use super::system::blocking_client::BlockingClient;

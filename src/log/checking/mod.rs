@@ -4,15 +4,12 @@
 mod all_segments;
 mod catalog_entry;
 pub(in crate::log) mod dump;
-pub(in crate::log) mod dump_blocks;
-mod entries;
 mod entry_order;
 pub(in crate::log) mod finding;
 pub(in crate::log) mod losses;
 mod outcomes_check;
 pub(super) mod quarantine;
 pub(in crate::log) mod repair;
-mod repair_outcomes;
 pub(in crate::log) mod repair_plan;
 pub(in crate::log) mod replacement;
 pub(in crate::log) mod replica;

@@ -190,7 +190,7 @@ fn write_store(rewrite: &Rewrite<'_>, dir: &LogDir) -> Result<(), LogError> {
         if let Some(files) = &files
             && let Some(pack) = Pack::open(&files.store, segment.base())?
         {
-            return pack::rewrite::rewrite(&pack, offsets, file);
+            return pack::writer::rewrite(&pack, offsets, file);
         }
         let file = Arc::clone(file);
         if let Some(compacted_to) = compacted_to {

@@ -4,16 +4,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::all_segments::check_all;
+use super::entry_order::{EntryOrder, Jump};
 use super::finding::{Finding, FindingKind};
 use super::repair_plan::{self, RepairStep};
 use super::segment_check::{Counts, SegmentCheck};
-use super::{entries, losses, outcomes_check, replacement, replica, revived_keys};
+use super::{losses, outcomes_check, replacement, replica, revived_keys};
 use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::opening::inventory::{ExpectedEnd, Inventory, Purpose, find_lost_start};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::State;
-use crate::log::raft::RaftDir;
+use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote};
 use crate::log::segment::corruption;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
@@ -114,7 +115,7 @@ pub(in crate::log) fn verify_in(
     let node = node_with_wal(&dir)?;
     let of_node = match node {
         Some(_) => Vec::new(),
-        None => entries::findings(&dir, &checks, live_writer)?,
+        None => entry_findings(&dir, &checks, live_writer)?,
     };
 
     let counts: Vec<Counts> = checks.iter().map(|check| check.counts).collect();
@@ -145,7 +146,7 @@ pub(in crate::log) fn verify_in(
         lost_end.message += ". The log wasn't closed, so later records may be missing, too";
     }
     findings.extend(planned_findings(&dir, &planned));
-    if !live_writer && entries::are_being_removed(&dir)? {
+    if !live_writer && are_being_removed(&dir)? {
         findings.retain(|finding| !finding.kind.is_damage());
     }
     findings.extend(of_node);
@@ -338,4 +339,99 @@ fn stray(dir: &LogDir, name: &str, lowest_offset: Offset) -> Finding {
         position: Position(0),
         message: format!("{} isn't a file of the log", dir.path.join(name).display()),
     }
+}
+
+// Checks a cluster node's log as a whole: the files in `raft/`, and that batches and control entries form one sequence
+// without gaps.
+
+/// Findings about a node's Raft files and the order of its entries.
+///
+/// Order and losses aren't checked while a writer is running, since it may be truncating the tail.
+fn entry_findings(
+    dir: &LogDir,
+    checks: &[SegmentCheck],
+    live_writer: bool,
+) -> Result<Vec<Finding>, LogError> {
+    let raft = RaftDir::of(dir);
+    if !raft.is_member()? {
+        return Ok(if live_writer { Vec::new() } else { Vec::from_iter(losses::find(dir)?) });
+    }
+
+    let mut findings = Vec::new();
+    let mut note = |error: LogError| match error {
+        LogError::MemberDamaged { .. } => {
+            findings.push(Finding::of_node(FindingKind::MemberFile, Offset(0), error.to_string()));
+            Ok(())
+        }
+        error => Err(error),
+    };
+
+    Identity::load(&raft).map(drop).or_else(&mut note)?;
+    Vote::load(&raft).map(drop).or_else(&mut note)?;
+    match ControlLog::load(&raft) {
+        // The next start removes the rest of what was being removed.
+        Ok(controls) if !live_writer && controls.pending().is_none() => {
+            findings.extend(missing_entries(dir, &controls, checks));
+        }
+        Ok(_) => {}
+        Err(error) => note(error)?,
+    }
+
+    if !live_writer && findings.iter().all(|finding| finding.kind != FindingKind::MemberFile) {
+        findings.extend(losses::find(dir)?.or(old_vote(&raft, checks)?));
+    }
+    Ok(findings)
+}
+
+/// A vote that is older than the newest entry.
+fn old_vote(raft: &RaftDir, checks: &[SegmentCheck]) -> Result<Option<Finding>, LogError> {
+    let Some(vote) = Vote::load(raft)? else { return Ok(None) };
+    let last_batch = checks.iter().rev().find_map(|check| check.raft_entries.last);
+    let mut newest =
+        last_batch.map(|(id, _)| id).into_iter().chain(ControlLog::load(raft)?.newest());
+    Ok(newest.any(|entry| vote.is_older_than(entry)).then(|| losses::of_file(losses::OLD_VOTE)))
+}
+
+/// Whether the node stopped while wiping its log. The next start finishes the wipe, so nothing left in it is damage.
+fn are_being_removed(dir: &LogDir) -> Result<bool, LogError> {
+    let raft = RaftDir::of(dir);
+    let controls = if raft.is_member()? { ControlLog::load(&raft).ok() } else { None };
+    Ok(controls.is_some_and(|controls| controls.pending() == Some(Pending::Wipe)))
+}
+
+/// Gaps in the sequence of entries that no control entries fill.
+fn missing_entries(dir: &LogDir, controls: &ControlLog, checks: &[SegmentCheck]) -> Vec<Finding> {
+    let snapshot = controls.snapshot().last;
+    let mut jumps: Vec<Jump> = Vec::new();
+    let mut last = None;
+    for EntryOrder { first, last: its_last, jumps: inside } in
+        checks.iter().map(|check| &check.raft_entries)
+    {
+        jumps.extend(first.map(|to| Jump { from: last, to }));
+        jumps.extend(inside);
+        last = its_last.map(|(id, _)| id).or(last);
+    }
+
+    let is_missing = |jump: &&Jump| {
+        let id = jump.to.id;
+        if snapshot.is_some_and(|snapshot| id.index <= snapshot.index) {
+            return false;
+        }
+        let from = jump.from.into_iter().chain(snapshot).max_by_key(|id| id.index);
+        let next = from.map_or(0, |from| from.index.saturating_add(1));
+        from.is_some_and(|from| from.term > id.term) || !controls.fills(next, id.index)
+    };
+
+    let finding = |jump: &Jump| Finding {
+        kind: FindingKind::MissingEntry,
+        segment: jump.to.segment,
+        offset: jump.to.offset,
+        position: jump.to.position,
+        message: format!(
+            "entry {} of the cluster's log doesn't follow the one before it; the file is {}",
+            jump.to.id,
+            dir.store_path(jump.to.segment).display()
+        ),
+    };
+    jumps.iter().filter(is_missing).map(finding).collect()
 }

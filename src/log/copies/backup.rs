@@ -6,28 +6,20 @@
 //!   [`BackupDir::mark_complete`].
 //! - An existing backup is marked in the same way while a compacted log in it isn't *whole*. A copy is whole once it
 //!   has reached the successors of all records that its source had removed. `receiver` explains this.
-//! - A new log is marked until its whole topic is copied. `unfinished` explains this.
-//! - A log with transactions is marked as a backup's in its file `outcomes`. `outcomes` explains that file.
+//! - A new log is marked until its whole topic is copied. `notes` explains this.
+//! - A log with transactions is marked as a backup's in its file `outcomes`. `log_copy` explains that file.
 //! - A log's bounds claim no record that was pruned or isn't durable. `log_copy` explains them.
 //! - The catalog has the mark for compressed batches before any log has such a batch, and likewise for columns.
 
-pub(crate) mod as_of;
-#[cfg(feature = "program")]
-mod bucket_copy;
 pub(crate) mod cut;
-mod deletion;
 pub(crate) mod kafka_copy;
 pub(crate) mod kafka_record;
-pub(crate) mod kafka_source;
 pub(crate) mod kept_ids;
-mod log_copy;
-pub(crate) mod outcomes;
-pub(crate) mod set_aside;
+pub(crate) mod log_copy;
+pub(crate) mod notes;
 mod shared_mark;
-pub(crate) mod source_starts;
 #[cfg(test)]
 pub(crate) mod testing;
-mod unfinished;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

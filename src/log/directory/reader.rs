@@ -10,8 +10,6 @@
 //!   as soon as it is written. Without a writer all intact records are visible, as for an `open` for writing.
 //! - A refresh finds the end of the frames first, then reads the catalog, and then the file `outcomes`.
 
-pub(in crate::log) mod deleted;
-mod outcomes;
 mod refresh;
 
 use std::ops::Range;
@@ -22,7 +20,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::locks::Mutex;
-use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
+use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::format::record::Record;
 use crate::log::opening::inventory::{Inventory, Purpose, find_lost_start};
 use crate::log::opening::segment_state::CleanSegment;
@@ -35,10 +33,12 @@ use crate::log::reading::scan::Scan;
 use crate::log::reading::segment_size::SegmentSize;
 use crate::log::reading::time_search::{end_of_span, stable_offset_at_time};
 use crate::log::reading::view::{SegmentInfo, View};
+use crate::log::reading::visibility::ReadStop;
 use crate::log::segment::bounds::Bounds;
 use crate::log::segment::own_store::{FirstFrame, FirstFrames};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{FileId, FileSystem, OsFileSystem};
+use crate::log::transactions::Outcomes;
 use crate::log::types::{GapList, LogError, Offset, Recovery};
 
 /// The initial and the maximum interval of polling for another process's new records.
@@ -399,5 +399,106 @@ impl LogReader {
             thread::sleep(pause.min(left));
             pause = (2 * pause).min(MAX_POLL);
         }
+    }
+}
+
+/// The stored offsets of a log below its log start offset.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DeletedRecords {
+    pub(crate) offsets: Range<Offset>,
+    /// The ranges within `offsets` that the source of a backup had deleted before they were copied.
+    pub(crate) never_copied: Vec<Range<Offset>>,
+    /// Whether the records may have values whose delete markers the log lacks.
+    pub(crate) may_revive_keys: bool,
+    /// Whether the records may belong to a transaction that was aborted among the offsets that were never copied.
+    pub(crate) may_lack_aborts: bool,
+}
+
+impl DeletedRecords {
+    pub(crate) fn has_records(&self) -> bool {
+        self.never_copied.first() != Some(&self.offsets)
+    }
+}
+
+/// The deleted records that a log's files still have. A backup keeps them, so that a restore can bring them back.
+impl LogReader {
+    /// `None` if the log hides no offsets. `entry` is its entry in the catalog.
+    pub(crate) fn deleted_records(&self, entry: &LogEntry) -> Option<DeletedRecords> {
+        let outcomes = self.outcomes();
+        let offsets = self.view.first_local().max(outcomes.complete_from())..self.first_readable();
+        if offsets.is_empty() {
+            return None;
+        }
+
+        let is_compacted = entry.may_be_compacted() || self.pack_status().was_compacted();
+        let mut deleted = DeletedRecords { offsets, ..DeletedRecords::default() };
+        // The `clean_to` of the records before a segment, if there are any.
+        let mut clean_to = None::<Offset>;
+        for segment in self.view.segments().iter() {
+            let head = segment.pack.as_deref().copied().unwrap_or_default();
+            deleted.may_revive_keys |= clean_to.is_some_and(|it| it < head.purged_to);
+            if segment.base >= deleted.offsets.end {
+                continue;
+            }
+            if segment.is_gap() {
+                match deleted.never_copied.last_mut() {
+                    Some(last) if last.end == head.base => last.end = head.end,
+                    _ => deleted.never_copied.push(head.base..head.end),
+                }
+                deleted.may_revive_keys |= clean_to.is_some() && is_compacted;
+                deleted.may_lack_aborts |= clean_to.is_some() && outcomes.complete_from_number > 0;
+            } else {
+                let own = if segment.pack.is_some() { head.clean_to() } else { segment.base };
+                clean_to = Some(clean_to.map_or(own, |older| older.min(own)));
+            }
+        }
+        Some(deleted)
+    }
+}
+
+/// Keeps a reader's outcomes up to date. A commit changes no segment, so the reader watches the catalog, too.
+impl LogReader {
+    /// Reads the catalog and the file `outcomes`. The end of the frames has to be known already: every record before
+    /// it then has a number that a standalone catalog has handed out.
+    fn refresh_outcomes(&self, has_file: bool) -> Result<(), LogError> {
+        let mut watching = self.watching.lock();
+        let visibility = self.view.visibility();
+        let offsets = self.view.offsets();
+        if !(watching.is_needed || has_file || visibility.has_met_undecided()) {
+            visibility.catch_up(None, offsets);
+            return Ok(());
+        }
+        let sources = watching.watch.look()?;
+        let is_used = sources.catalog.as_ref().is_some_and(|numbers| !numbers.is_unused());
+        watching.is_needed = is_used || has_file || watching.watch.is_on_node()?;
+        visibility.catch_up(Some(sources), offsets);
+        Ok(())
+    }
+
+    /// The offset after the last record, even if an open transaction keeps readers from getting there.
+    #[must_use]
+    pub fn append_offset(&self) -> Offset {
+        self.view.append_offset()
+    }
+
+    /// Where and why reading stops before the [append offset](LogReader::append_offset), if it does.
+    pub(crate) fn stop(&self) -> Option<ReadStop> {
+        let stable = self.view.stable_offset();
+        (stable < self.view.append_offset()).then(|| self.view.visibility().explain(stable))?
+    }
+
+    /// What had become of the log's transactions at the last refresh.
+    pub(crate) fn outcomes(&self) -> Arc<Outcomes> {
+        self.view.outcomes()
+    }
+
+    /// The error if the file `outcomes` is missing, outdated or damaged.
+    pub(crate) fn outcomes_damage(&self) -> Option<LogError> {
+        self.view.outcomes_damage()
+    }
+
+    /// Like [`LogReader::read`], also for a record that is aborted or undecided.
+    pub(crate) fn read_raw(&self, offset: Offset) -> Result<Record, LogError> {
+        self.view.read(offset)
     }
 }

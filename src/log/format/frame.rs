@@ -11,11 +11,10 @@ mod decode;
 mod encode;
 mod head;
 mod layout;
-mod message_frame;
 mod run;
 mod successors;
-mod tail;
 
+pub(in crate::log) use decode::TransactionHint;
 pub(in crate::log) use decode::{
     MAX_NUMBERS_BYTES, MAX_UNCHECKSUMMED_TAIL_BYTES, decode, decode_in_run, decode_with,
     has_right_checksum, is_unchecksummed_tail, numbers_after_value, rest_of,
@@ -23,6 +22,7 @@ pub(in crate::log) use decode::{
 pub(in crate::log) use encode::{
     BatchFields, Stamp, encode, encode_again, encode_into, encode_with_rest,
 };
+pub(in crate::log) use encode::{begin_message, end_message};
 pub(in crate::log) use head::{
     HEAD_BYTES, MAX_TOMBSTONE_BYTES, VALUE_HEAD_BYTES, end_of_value, has_value, may_be_tombstone,
     may_start_with,
@@ -30,10 +30,8 @@ pub(in crate::log) use head::{
 pub(in crate::log) use layout::{
     MAX_OVERHEAD_BYTES, MIN_FRAME_BYTES, PREFIX_BYTES, TAG_CRC, frame_len, has_length,
 };
-pub(in crate::log) use message_frame::{begin_message, end_message};
 pub(in crate::log) use run::verify_run;
 pub(in crate::log) use successors::Successors;
-pub(in crate::log) use tail::TransactionHint;
 
 #[cfg(test)]
 mod tests;

@@ -21,5 +21,4 @@ pub(super) mod protobuf;
 pub(super) mod record;
 pub(super) mod reserved_headers;
 pub(super) mod stored_batch;
-mod tag;
 pub(super) mod torn_tail;

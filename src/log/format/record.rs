@@ -1,5 +1,7 @@
 //! Records: to be appended, as read, and borrowed from a buffer.
 
+use crc_fast::{CrcAlgorithm, Digest};
+
 use super::headers::{Header, Headers, encoded_len};
 use super::protobuf::bytes_field_len;
 use crate::log::types::{LogError, Offset, Position};
@@ -135,5 +137,25 @@ impl RecordRef<'_> {
                 .map(|(name, value)| Header { name: name.to_owned(), value: value.to_vec() })
                 .collect(),
         }
+    }
+}
+
+/// Record tags. A restored log keeps its id, so only the content of a record can show that it is another log.
+impl RecordRef<'_> {
+    /// The CRC-64 of the timestamp, key, headers and value. Clients keep tags, so it never changes.
+    pub(crate) fn tag(&self) -> u64 {
+        let mut digest = Digest::new(CrcAlgorithm::Crc64Nvme);
+        digest.update(&self.timestamp_us.unwrap_or(0).to_be_bytes());
+        let mut add = |part: Option<&[u8]>| {
+            digest.update(&part.map_or(u64::MAX, |part| part.len() as u64).to_be_bytes());
+            digest.update(part.unwrap_or_default());
+        };
+        add(self.key);
+        for (name, value) in self.headers.iter() {
+            add(Some(name.as_bytes()));
+            add(Some(value));
+        }
+        add(Some(self.value));
+        digest.finalize()
     }
 }

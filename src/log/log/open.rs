@@ -1,23 +1,30 @@
 //! Opens a log for writing: recovers it from a crash, and starts the writer where the last one
 //! ended.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
+use crate::log::catalog::{EvictionWatch, LogEntry, LogsFolder, OutcomeWatch, SharedCatalog};
+use crate::log::checking::rewrite::write_gap;
 use crate::log::log::Log;
 use crate::log::opening::examine::{self, OtherWriter};
-use crate::log::opening::inventory::{ExpectedEnd, LossKind, Purpose, lacks_only_files};
+use crate::log::opening::inventory::{
+    self, ExpectedEnd, Inventory, LossKind, Purpose, advice_on_deleted_segments, lacks_only_files,
+};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::SegmentReport;
+use crate::log::opening::survey::Survey;
 use crate::log::raft::RaftDir;
 use crate::log::reading::outcome_sources::OutcomeSources;
 use crate::log::reading::view::View;
-use crate::log::segment::Lookup;
 use crate::log::segment::bounds::{Bounds, create_empty_segment};
+use crate::log::segment::own_store::{FirstFrame, FirstFrames};
+use crate::log::segment::segment_list::SegmentList;
+use crate::log::segment::{Lookup, Segment};
 use crate::log::system::dir::{Listing, LogDir, SegmentFiles};
-use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::system::fs::{FileSystem, OsFileSystem, StorageFile};
 use crate::log::system::threading::Mutex;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{
@@ -207,7 +214,7 @@ impl Log {
     }
 
     /// Like [`Log::recover`], but `recover_segments` examines the segments, and makes the harmless changes.
-    pub(super) fn recover_by(
+    fn recover_by(
         dir: LogDir,
         lock: WriterLock,
         config: LogConfig,
@@ -489,4 +496,277 @@ fn start_background_sync(
         BackgroundSync::start(Arc::clone(group_commit), interval, config.observer.clone());
     let failed = |error| LogError::io("start a thread for", &dir.path, error);
     started.map(Some).map_err(failed)
+}
+
+/// What an open log does about lost segments, as [`Purpose::tolerates`] says.
+///
+/// A log that has lost its end is damaged. One that has lost its start works as before. That loss is reported until the
+/// log is truncated up to its oldest segment or further.
+impl Log {
+    /// Lets a log that has lost all segments continue after their offsets, if that suits the purpose. It then lacks
+    /// only its start. Returns whether it has done so. The caller holds the lock.
+    pub(in crate::log) fn continue_after_lost_segments(
+        dir: &LogDir,
+        purpose: Purpose,
+        initial_offset: Offset,
+    ) -> Result<bool, LogError> {
+        if !purpose.tolerates(LossKind::AllSegments) {
+            return Ok(false);
+        }
+        let Some(bounds) = Bounds::load(dir)? else { return Ok(false) };
+        if bounds.safe_end() <= initial_offset || !dir.list()?.segments.is_empty() {
+            return Ok(false);
+        }
+        // The next run of a backup copies a lost end again, but can't add a lost start.
+        if dir.is_in_incomplete_copy() || LogsFolder::of(&dir.root()).has_copy_time() {
+            return Ok(false);
+        }
+
+        dir.remove_producers()?;
+        // After a crash the end is unknown. The offsets that may never have had a record become a gap, not a loss.
+        Log::continue_after_gap(dir, bounds.least_end()..bounds.safe_end())?;
+        Ok(true)
+    }
+
+    /// Makes a closed log continue at the end of a gap, which may be empty.
+    fn continue_after_gap(dir: &LogDir, gap: Range<Offset>) -> Result<(), LogError> {
+        if gap.is_empty() { create_empty_segment(dir, gap.end) } else { write_gap(dir, gap) }
+    }
+
+    /// Reads the bounds of a log that is being opened, and updates the `listing` if that changes a file.
+    ///
+    /// A log that has lost all segments gets an empty one. It then opens as damaged, which a default log has to, or
+    /// else its server and all named logs would be unavailable.
+    fn load_bounds(
+        dir: &LogDir,
+        listing: &mut Listing,
+        config: &LogConfig,
+    ) -> Result<Option<Bounds>, LogError> {
+        if !listing.has_bounds {
+            return Ok(None);
+        }
+        // A node's checkpoint has the bounds of its logs.
+        let is_standalone = config.commit == CommitPolicy::OnAppend;
+        let found = if is_standalone { Bounds::load(dir)? } else { None };
+        if is_standalone && !listing.segments.is_empty() {
+            return Ok(found);
+        }
+
+        // A caller that starts a new log behind the old one's end uses no offset twice.
+        let is_lost = |found: &Bounds| found.safe_end() > config.initial_offset;
+        let Some(found) = found.filter(|found| is_lost(found) && !dir.is_in_incomplete_copy())
+        else {
+            listing.has_bounds = false;
+            return Bounds::remove(dir).map(|()| None);
+        };
+        // The empty segment could pass for the newest one, so only an end still proves the loss.
+        let closed = Bounds::new(found.first, found.safe_end());
+        if closed != found {
+            closed.save_durably(dir)?;
+        }
+        create_empty_segment(dir, closed.start_without_segments())?;
+        *listing = dir.list()?;
+        Ok(Some(closed))
+    }
+
+    /// Takes over the bounds that opening has `found`. If damage stops the log, the file stays as it is, since it may
+    /// be the proof.
+    pub(super) fn begin_bounds(&self, found: Option<Bounds>, has_file: bool) {
+        let oldest = self.view.segments_start();
+        let first = found.map_or(oldest, |found| found.first.min(oldest));
+        *self.missing_start.lock() = first..oldest;
+        if self.permanent_rejection().is_some() {
+            return;
+        }
+
+        if first < oldest {
+            tracing::warn!(
+                "the oldest segments in {} are missing, from offset {first} on; if that is intended, \
+                 `truncate --before {oldest}` for this log accepts it. Until then, backups keep those \
+                 records, so a restore brings them back; {}",
+                self.dir.path.display(),
+                advice_on_deleted_segments(self.dir.as_named().is_some())
+            );
+        }
+        self.writer().begin_bounds(first, has_file);
+    }
+
+    /// Makes the log save its bounds when it is closed, even if it has a single segment.
+    pub(crate) fn keep_bounds(&self) {
+        self.writer().save_bounds_at_close();
+    }
+
+    /// The offsets that are missing before the oldest segment.
+    pub(crate) fn lost_start(&self) -> Option<Range<Offset>> {
+        let missing = self.missing_start.lock().clone();
+        inventory::lost_start(missing, self.deleted_to())
+    }
+
+    /// What was missing or damaged when the log was opened, without a lost start that has been accepted since.
+    pub(crate) fn inventory(&self) -> Inventory {
+        Inventory::take(&self.dir, self.lost_start(), &self.recovery)
+    }
+
+    /// Forgets a lost start, if a truncation before `offset` would have removed those records.
+    pub(super) fn forget_lost_start(&self, offset: Offset) -> Result<(), LogError> {
+        let missing = self.missing_start.lock().clone();
+        // The file of a damaged log may also prove that its end is lost.
+        if missing.is_empty() || missing.end > offset || self.permanent_rejection().is_some() {
+            return Ok(());
+        }
+        let raised = self.writer().raise_start(missing.end)?;
+        *self.missing_start.lock() = Range::default();
+        self.sync_start(raised)
+    }
+
+    /// Makes a raised start durable, while appends continue. On a file system without a journal, a power cut could
+    /// otherwise bring the earlier start back, and records that were removed on purpose would count as lost. If the
+    /// sync fails, as it may on a full disk, the log goes without the file until its next segment.
+    pub(super) fn sync_start(&self, raised: Option<Arc<dyn StorageFile>>) -> Result<(), LogError> {
+        let Some(Err(error)) = raised.map(|file| file.sync_all()) else { return Ok(()) };
+        tracing::debug!(%error, "a loss of this log's first or last segment would go unnoticed");
+        self.writer().withdraw_bounds()
+    }
+}
+
+/// Opens a node's damaged log for appends, and takes in the segments that a peer has confirmed.
+/// `opening/survey.rs` says which segments are withheld.
+impl Log {
+    /// Opens a log that has the records from `start` on, whatever has happened to them. Only its last segment has to be
+    /// intact.
+    pub(in crate::log) fn recover_around_damage(
+        dir: &LogDir,
+        config: LogConfig,
+        start: Offset,
+    ) -> Result<(Log, Survey), LogError> {
+        let mut survey = Survey::default();
+        let lock = WriterLock::take(dir)?;
+        let log =
+            Log::recover_by(dir.clone(), lock, config, Role::Standalone, |dir, listing, _, _| {
+                let mut plan = survey.examine(dir, &listing.segments, start)?;
+                recover::apply(dir, &mut plan)?;
+                Ok(plan)
+            })?;
+
+        let mut segments = Vec::from_iter(log.view.segments().iter().cloned());
+        segments
+            .extend(survey.withheld.iter().map(|offsets| log.withheld_segment(offsets.clone())));
+        segments.sort_by_key(|segment| segment.base);
+        log.view.set_segments_start(segments.first().map_or(start, |first| first.base));
+        log.view.set_segments(segments.into());
+        Ok((log, survey))
+    }
+
+    fn withheld_segment(&self, offsets: Range<Offset>) -> Arc<Segment> {
+        Arc::new(Segment::withheld(Arc::new(self.dir.clone()), offsets))
+    }
+
+    /// Divides a withheld segment at an offset, and returns its first part. `None` if the log no longer has it.
+    pub(super) fn split_withheld(
+        &self,
+        withheld: &Arc<Segment>,
+        at: Offset,
+    ) -> Result<Option<Arc<Segment>>, LogError> {
+        let _removing = self.removing.lock();
+        let is_it = |listed: &Arc<Segment>| Arc::ptr_eq(listed, withheld);
+        if !self.view.segments().holding(withheld.base).is_some_and(is_it) {
+            return Ok(None);
+        }
+        // An index without a store shows where the second part begins. Without it, a pack of the first part would end
+        // too early, and be withheld again when the log is next opened.
+        self.dir.replace_file(&self.dir.index_path(at), |_| Ok(()))?;
+
+        let first = self.withheld_segment(withheld.base..at);
+        let _writer = self.writer();
+        let mut segments =
+            Vec::from_iter(self.view.segments().iter().filter(|it| !is_it(it)).cloned());
+        segments.extend([Arc::clone(&first), self.withheld_segment(at..withheld.next())]);
+        segments.sort_by_key(|segment| segment.base);
+        self.view.set_segments(segments.into());
+        Ok(Some(first))
+    }
+
+    /// Puts a confirmed segment in the place of the withheld one, whose later offsets stay withheld. Returns `false` if
+    /// the log no longer withholds it, or if it would bring a deleted key back.
+    pub(in crate::log) fn take_confirmed(&self, confirmed: &Arc<Segment>) -> bool {
+        let _removing = self.removing.lock();
+        let _writer = self.writer();
+        let segments = self.view.segments();
+        let is_its_place = |it: &&Arc<Segment>| {
+            it.is_withheld() && it.base == confirmed.base && confirmed.next() <= it.next()
+        };
+        let Some(withheld) = segments.holding(confirmed.base).filter(is_its_place) else {
+            return false;
+        };
+        if !agrees_on_deletes(&segments, confirmed) {
+            return false;
+        }
+
+        confirmed.first_frame.set(withheld.first_frame.get());
+        let mut replaced =
+            Vec::from_iter(segments.iter().filter(|it| it.base != confirmed.base).cloned());
+        replaced.push(Arc::clone(confirmed));
+        if confirmed.next() < withheld.next() {
+            replaced.push(self.withheld_segment(confirmed.next()..withheld.next()));
+        }
+        replaced.sort_by_key(|segment| segment.base);
+        self.view.set_segments(replaced.into());
+        true
+    }
+}
+
+/// Whether no segment may have a value whose delete marker a later one has purged. An old copy of the log's own segment
+/// has only true records, but may fail this.
+fn agrees_on_deletes(segments: &SegmentList, new: &Segment) -> bool {
+    let clean_to = |it: &Segment| it.pack.as_ref().map_or(it.base, |head| head.clean_to());
+    let purged_to = |it: &Segment| it.pack.as_ref().map_or(Offset(0), |head| head.purged_to);
+    segments.iter().filter(|other| !other.is_withheld()).all(|other| {
+        if other.base < new.base {
+            purged_to(new) <= clean_to(other)
+        } else {
+            purged_to(other) <= clean_to(new)
+        }
+    })
+}
+
+/// Lets a server's log recognize its own stores. `segment/own_store.rs` says how.
+impl Log {
+    /// Makes reads fail in a store that is replaced from now on, or that no longer has its `known` first frame. Has to
+    /// be called before the log is shared.
+    pub(crate) fn know_stores(&self, known: &FirstFrames) {
+        self.view.set_knows_stores();
+        // A damaged log may have a foreign store already. The right one must not count as foreign when it is put back.
+        let is_intact = self.recovery.damage.is_empty();
+        for segment in self.view.segments().iter().filter(|it| it.base < it.next()) {
+            let read = || FirstFrame::in_dir(&self.dir, segment.base).filter(|_| is_intact);
+            segment.first_frame.set(known.get(&segment.base).copied().or_else(read));
+        }
+    }
+
+    /// Makes a standalone log reject appends if its active store was deleted or replaced, and returns whether that is
+    /// why it rejects them. A sync may have found the loss first. Waits for the writer only if the store is lost.
+    pub(crate) fn reject_if_store_is_lost(&self) -> bool {
+        if self.view.lost_active(Segment::is_removed_or_replaced).is_none() {
+            return false;
+        }
+        let mut writer = self.writer();
+        let rejection = writer.check_store().err().or_else(|| writer.rejection());
+        matches!(rejection, Some(LogError::StoreLost { .. }))
+    }
+
+    /// Whether someone has deleted a store that is still open, so that its records are gone once it is closed.
+    pub(crate) fn reads_deleted_store(&self) -> bool {
+        // The lock keeps out retention and packing, which remove stores on purpose.
+        let _removing = self.removing.lock();
+        let segments = self.view.segments();
+        let mut kept = segments.iter().filter(|it| it.base >= self.view.segments_start());
+        kept.any(|segment| segment.files_if_open().is_some() && segment.is_removed())
+    }
+
+    pub(in crate::log) fn first_frames(&self) -> FirstFrames {
+        let segments = self.view.segments();
+        // An empty segment may remember the frame of a write that has failed.
+        let filled = segments.iter().filter(|it| it.base < it.next());
+        filled.filter_map(|it| Some((it.base, it.first_frame.get()?))).collect()
+    }
 }

@@ -824,7 +824,7 @@ impl Replica {
     }
 }
 
-/// A node's part in deleted records, which `log/deletion.rs` explains.
+/// A node's part in deleted records, which `log/maintenance.rs` explains.
 impl Replica {
     /// The first offset that clients can read, from the disk or from the bucket.
     pub(crate) fn log_start(&self, log: &AppliedLog) -> Offset {

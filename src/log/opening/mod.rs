@@ -7,7 +7,6 @@
 
 pub(super) mod damage;
 pub(super) mod examine;
-mod examine_pack;
 pub(super) mod inventory;
 pub(super) mod missing_files;
 pub(super) mod recover;

@@ -19,7 +19,7 @@ use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{ENTRY_BYTES, Entry, EntryWriter};
 use crate::log::reading::view::View;
 use crate::log::segment::bounds::Bounds;
-use crate::log::segment::pack::{Pack, rewrite};
+use crate::log::segment::pack::{Pack, writer};
 use crate::log::segment::{Lookup, corruption};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{self, Access, StorageFile};
@@ -244,7 +244,7 @@ fn mend_pack(
         let store = dir.open_file(&dir.store_path(base), Access::Read)?;
         dir.replace_file(&dir.store_path(base), |file| {
             let pack = Pack::open(&store, base)?.ok_or(io::ErrorKind::InvalidData)?;
-            rewrite::rewrite(&pack, base..pack.head.end, file)
+            writer::rewrite(&pack, base..pack.head.end, file)
         })?;
     }
     // The index must not be durable before the pack's name is.

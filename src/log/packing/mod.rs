@@ -47,7 +47,7 @@
 //!    copies every record, except those for which the map has a newer offset, the delete markers below `purge_to`, and
 //!    the records below a cluster's log start offset, which `truncate` or retention has moved. Tombstones have no key,
 //!    so they are copied like other records without one. The pass then syncs the file, and reads it back to verify it.
-//! 5. **Swap the pack in** (`Log::swap` in `log/log/packs.rs`). The log renames the pack over the store of the
+//! 5. **Swap the pack in** (`Log::swap` in `log/log/maintenance.rs`). The log renames the pack over the store of the
 //!    group's first segment, syncs the directory, renames the pack's index, and deletes the group's other segments.
 //!    Steps 4 and 5 repeat for each group.
 //!

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::scan::Scan;
 use super::view::View;
-use crate::log::segment::record_summary::RecordSummary;
+use crate::log::segment::record_search::RecordSummary;
 use crate::log::types::{LogError, Offset};
 
 /// The two ends of a log. The fields of a damaged record are `None`. The checksum of a long record

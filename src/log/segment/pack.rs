@@ -6,7 +6,6 @@
 
 pub(in crate::log) mod block;
 pub(in crate::log) mod cursor;
-pub(in crate::log) mod rewrite;
 pub(in crate::log) mod writer;
 
 use std::io;

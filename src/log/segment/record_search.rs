@@ -1,14 +1,20 @@
-//! Finds a record whose index entry doesn't lead to it, or that a scan starts at.
+//! Finds a record whose index entry doesn't lead to it, or that a scan starts at, and looks up its time and its batch.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::{Lookup, Segment, SegmentExtent};
+use crate::log::format::frame::{self, MAX_NUMBERS_BYTES, VALUE_HEAD_BYTES};
+use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::format::stored_batch::{EXPECTED_GROWTH_BYTES, StoredBatch};
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_reader::FrameReader;
 use crate::log::frames::uncompressed_batch::UncompressedBatch;
 use crate::log::index::Index;
 use crate::log::segment::open_files::OpenFiles;
+use crate::log::segment::pack::Span;
+use crate::log::system::fs::read_full;
 use crate::log::types::{LogError, Offset, Position};
 
 /// If a store has no more than this after a record, all of it is read at once. One more call would cost as much.
@@ -143,5 +149,108 @@ impl Segment {
 
     fn cursor(&self, files: &OpenFiles, at: RecordPosition) -> FrameCursor {
         FrameCursor::new(Arc::clone(&files.store), self.base, at)
+    }
+}
+
+/// A longer frame isn't read whole for its summary, only the fields after the value.
+const MAX_WHOLE_FRAME_BYTES: u64 = 16 << 10;
+
+/// A record's metadata, without its content.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::log) struct RecordSummary {
+    /// When it was appended; `None` for records of the Go original.
+    pub(in crate::log) timestamp_us: Option<u64>,
+    pub(in crate::log) has_checksum: bool,
+}
+
+impl RecordSummary {
+    /// The summary of a record that its index entry led to. Such a record has a checksum. `None` for a tombstone.
+    fn of(record: &RecordRef<'_>) -> Option<RecordSummary> {
+        let summary = RecordSummary { timestamp_us: record.timestamp_us, has_checksum: true };
+        (record.record_type != TYPE_LOST).then_some(summary)
+    }
+
+    /// The summary of a frame of which only the numbers were read. If there is a timestamp, proglog
+    /// wrote the frame, and it has a checksum.
+    fn of_numbers(numbers: &RecordRef<'_>) -> Option<RecordSummary> {
+        let timestamp_us = Some(numbers.timestamp_us?);
+        Some(RecordSummary { timestamp_us, has_checksum: true })
+    }
+}
+
+/// A record's time, read without its value.
+impl Segment {
+    /// Summarizes a record in at most two short reads, however long it is. The checksum of a long
+    /// record isn't verified. `None` if the index doesn't lead to the record, or it has no
+    /// checksum: the caller has to scan.
+    pub(in crate::log) fn summary(
+        &self,
+        offset: Offset,
+    ) -> Result<Option<RecordSummary>, LogError> {
+        let files = self.own_files(offset)?;
+        let Some(Range { start, end }) = self.frame_range(&files, offset) else { return Ok(None) };
+        if end - start <= MAX_WHOLE_FRAME_BYTES {
+            let summary = self.read_indexed_in(&files, offset, &RecordSummary::of);
+            return Ok(summary?.flatten());
+        }
+        let read = |buffer: &mut [u8], position| {
+            read_full(&*files.store, buffer, position).map_err(|error| self.io(error))
+        };
+        let mut head = [0; VALUE_HEAD_BYTES];
+        read(&mut head, start)?;
+        let Some(value_end) = frame::end_of_value(&head) else { return Ok(None) };
+        let mut numbers = [0; MAX_NUMBERS_BYTES];
+        let n_read = read(&mut numbers, start + value_end)?;
+        let record = frame::numbers_after_value(&numbers[..n_read]);
+        let record = record.ok().filter(|record| record.offset == offset);
+        Ok(record.and_then(|record| RecordSummary::of_numbers(&record)))
+    }
+}
+
+/// Finds the stored batch that holds a record, and estimates the size of expansions, without decompressing.
+impl Segment {
+    /// The stored batch that holds a record which readers see. `None` if the record has its own frame, or is damaged.
+    pub(in crate::log) fn stored_batch_at(
+        &self,
+        offset: Offset,
+    ) -> Result<Option<StoredBatch>, LogError> {
+        let files = self.files()?;
+        if let Some(pack) = &files.pack {
+            if offset < pack.head.first_marker_or_batch {
+                return Ok(None);
+            }
+            return Ok(match pack.span_holding(offset).map_err(|error| self.io(error))? {
+                Span::Block(block) => block.stored_frame().map(|stored| stored.batch),
+                Span::Damaged(_) => None,
+            });
+        }
+        if self.read_indexed_in(&files, offset, &|_| ())?.is_some() {
+            return Ok(None);
+        }
+        match self.cursor_at(&files, offset)?.stored_batch(self.extent().end) {
+            Ok(batch) => Ok(batch),
+            Err(FrameError::Corrupt(_)) => Ok(None),
+            Err(FrameError::Io(error)) => Err(self.io(error)),
+        }
+    }
+
+    /// About the size of the expanded frames of a range, which isn't empty. In a plain segment, the stored batch
+    /// at the end of the range stands for the compression of all of it.
+    pub(in crate::log) fn expanded_bytes(&self, range: Range<Offset>) -> Result<u64, LogError> {
+        let start = if range.start > self.base { self.position_of(range.start)? } else { 0 };
+        let n_bytes = self.position_of(range.end)?.saturating_sub(start);
+        let files = self.files()?;
+        // The index gives a record no frame of its own if the next record is in the same batch.
+        let sample = Offset(range.end.min(self.next()).0.saturating_sub(2)).max(self.base);
+        if files.pack.is_some() || self.frame_range(&files, sample).is_some() {
+            return Ok(n_bytes);
+        }
+        let Some(StoredBatch { summary, .. }) = self.stored_batch_at(sample)? else {
+            return Ok(n_bytes);
+        };
+        if summary.codec.is_none() {
+            return Ok(n_bytes + range.end.since(range.start) * EXPECTED_GROWTH_BYTES as u64);
+        }
+        Ok(n_bytes.max(n_bytes / summary.compressed_bytes as u64 * summary.plain_bytes as u64))
     }
 }

@@ -39,7 +39,7 @@ pub(crate) struct Outcomes {
     pub(in crate::log) numbers: Numbers,
     /// Whether the file is a backup's, which may be newer than its catalog.
     pub(in crate::log) is_backup: bool,
-    /// The records below this offset are deleted; see `log/deletion.rs`. Only a log's own file has it.
+    /// The records below this offset are deleted; see `log/maintenance.rs`. Only a log's own file has it.
     pub(in crate::log) deleted_to: Offset,
 }
 

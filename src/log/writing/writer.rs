@@ -10,24 +10,19 @@
 //!   disk can appends be resumed ([`Writer::resume`]).
 
 mod active_segment;
-mod batch_check;
 mod early_sync;
 mod full_disk;
-mod open_bounds;
-mod reset;
 mod seal;
 mod space_needed;
-mod sync_progress;
-mod sync_task;
-mod time_index;
 mod truncation;
 mod write_buffer;
-mod write_path;
 
 use std::borrow::Borrow;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{io, mem};
+
+use tracing::info_span;
 
 use super::batch::{BatchSize, Origin, is_displaced};
 use super::received::{Received, ReceivedBatch};
@@ -41,13 +36,17 @@ use crate::log::reading::time_index::TimeEntry;
 use crate::log::reading::view::View;
 use crate::log::segment::bounds::OpenBounds;
 use crate::log::segment::open_files::OpenFiles;
+use crate::log::segment::own_store::FirstFrame;
 use crate::log::segment::{Segment, SegmentExtent};
 use crate::log::store::{Store, StoreFile};
 use crate::log::system::dir::LogDir;
 use crate::log::types::{
-    CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
+    Commit, CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SPANS, Stopwatch,
+    SyncPolicy, TransactionError,
 };
-use early_sync::EarlySync;
+use crate::log::writing::batch::check_batch;
+use active_segment::MAX_BATCH_BYTES;
+use early_sync::{EarlySync, SyncTask};
 use space_needed::SpaceNeeded;
 
 pub(in crate::log) use active_segment::{reopen_active, start_segment};
@@ -119,7 +118,7 @@ pub(in crate::log) enum Role {
 impl Role {
     /// Whether records say that others of their batch follow, so that a crash leaves all of them or none. Not in a log
     /// of which the first records of a batch may be kept and the others truncated.
-    pub(in crate::log) fn keeps_batches_whole(self, config: &LogConfig) -> bool {
+    fn keeps_batches_whole(self, config: &LogConfig) -> bool {
         self == Role::Member || config.commit == CommitPolicy::OnAppend
     }
 }
@@ -441,4 +440,307 @@ impl Writer {
 pub(in crate::log) fn unix_micros() -> u64 {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since_epoch.as_micros()).unwrap_or(u64::MAX)
+}
+
+/// Checks a batch before any of it is encoded.
+impl Writer {
+    /// Rejects a batch that can't be appended after those that are staged. Returns its size otherwise.
+    pub(in crate::log) fn check<'a>(
+        &self,
+        records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>>,
+        expected: Option<Offset>,
+    ) -> Result<BatchSize, LogError> {
+        self.check_with_limit(records, expected, None)
+    }
+
+    /// Like [`Writer::check`]. A `record_limit` replaces the log's `max_record_bytes`.
+    pub(in crate::log) fn check_with_limit<'a>(
+        &self,
+        records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>>,
+        expected: Option<Offset>,
+        record_limit: Option<u64>,
+    ) -> Result<BatchSize, LogError> {
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
+        }
+        let max_record_bytes = record_limit.unwrap_or(self.config.max_record_bytes);
+        let size = check_batch(records, expected, self.next, max_record_bytes)?;
+        let most = size.max_store_bytes();
+        if most > MAX_BATCH_BYTES && size.n_records > 1 {
+            return Err(LogError::BatchTooLarge { bytes: most, max: MAX_BATCH_BYTES });
+        }
+        Ok(size)
+    }
+
+    /// Like [`Writer::check_with_limit`], for a stored batch.
+    pub(in crate::log) fn check_storable(
+        &self,
+        records: &StorableRecords,
+        record_limit: Option<u64>,
+    ) -> Result<BatchSize, LogError> {
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
+        }
+        records.check_append(self.next, record_limit.unwrap_or(self.config.max_record_bytes))?;
+        Ok(BatchSize::of_stored_batch(records.summary()))
+    }
+
+    /// Rejects a batch of a transaction that isn't open in this log. The number 0 stands for no transaction.
+    pub(in crate::log) fn check_open(&self, transaction: u64) -> Result<(), LogError> {
+        if transaction != 0 && self.view.outcomes().numbers().joined_at(transaction).is_none() {
+            return Err(TransactionError::NotOpen.into());
+        }
+        Ok(())
+    }
+
+    /// Rejects a received batch that doesn't follow the last record.
+    pub(in crate::log) fn check_received(&self, batch: &ReceivedBatch<'_>) -> Result<(), LogError> {
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
+        }
+        let index = batch.entry.map_or(0, |entry| entry.index);
+        let rejected = |reason| Err(LogError::EntryRefused { index, reason });
+        if batch.first_offset != self.next {
+            let first = batch.first_offset;
+            let next = self.next;
+            return rejected(format!(
+                "its first record has offset {first}, but the next one is {next}"
+            ));
+        }
+        // Recovery rejects a frame that is older than the one before it.
+        if batch.first_timestamp_us.is_some_and(|time| time < self.last_timestamp_us) {
+            return rejected("it is older than the record before it".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Starts the next segment if the active one has no space for a batch of this size. Writes the staged batches
+    /// first.
+    pub(in crate::log) fn roll_if_full(&mut self, size: BatchSize) -> Result<(), LogError> {
+        if self.is_full_for(size) {
+            self.write_staged()?;
+            self.roll()?;
+        }
+        Ok(())
+    }
+
+    /// Lowers the size at which a segment is full.
+    pub(in crate::log) fn lower_segment_bytes(&mut self, max_bytes: u64) {
+        self.config.segment_bytes = self.config.segment_bytes.min(max_bytes);
+    }
+
+    /// Whether the next segment has to be started before a batch of this size is staged.
+    pub(in crate::log) fn is_full_for(&self, size: BatchSize) -> bool {
+        let n_records = self.next.since(self.active.base);
+        let staged_end = self.store.end() + self.buffer.bytes().len() as u64;
+        let capacity = match &self.files.index {
+            Index::Mapped(index) => index.capacity(),
+            Index::Read(_) | Index::Absent => 0,
+        };
+        // The index of stored batches may be larger than their frames, so it counts towards the size of their segment.
+        let index_bytes =
+            if size.n_stored > 0 { (n_records + size.n_records) * ENTRY_BYTES } else { 0 };
+        n_records > 0
+            && (staged_end + size.store_bytes() + index_bytes > self.config.segment_bytes
+                || n_records + size.n_records > capacity
+                || self.is_active_shared())
+    }
+}
+
+/// The write path: writes the staged batches, syncs them if the policy says so, and publishes them to readers.
+impl Writer {
+    /// Writes the staged batches with the durability of the log's policy, and makes them visible.
+    pub(in crate::log) fn write_staged(&mut self) -> Result<(), LogError> {
+        if self.buffer.bytes().is_empty() {
+            return Ok(());
+        }
+
+        self.poll_early_sync().map_err(|failure| self.latch(failure))?;
+        // This comes first, so that a full disk is usually noticed before anything of the group is written.
+        self.reserve_index().map_err(|error| self.reject_staged(error))?;
+
+        let mut stopwatch = Stopwatch::start(self.config.observer.as_ref());
+        let start = self.write_frames()?;
+        let times = self.sync_frames(&mut stopwatch).map_err(|failure| self.latch(failure))?;
+        self.write_entries(start)?;
+        self.finish_write(times);
+        self.start_early_sync();
+        self.renew_bounds_if_due();
+        Ok(())
+    }
+
+    /// Reserves space for the index entries of all records up to the staged ones.
+    fn reserve_index(&mut self) -> Result<(), LogError> {
+        let mut result = self.try_to_reserve_index();
+        if result.is_err() && self.store.release_preallocation() {
+            result = self.try_to_reserve_index();
+        }
+        self.index_len = result?;
+        Ok(())
+    }
+
+    fn try_to_reserve_index(&self) -> Result<u64, LogError> {
+        let n_records = self.next.since(self.active.base);
+        let synced = self.config.sync == SyncPolicy::Always;
+        let reserved = self.mapped()?.reserve(self.index_len, n_records, synced);
+        reserved.map_err(|error| self.index_error("allocate space in", error))
+    }
+
+    /// Rejects the staged batches, none of which is written yet. A standalone log accepts further ones. A cluster node
+    /// rejects all until these would fit, so that it knows when the disk is full and when it no longer is.
+    fn reject_staged(&mut self, error: LogError) -> LogError {
+        if self.role == Role::Member && error.is_full_disk() {
+            let n_bytes = self.buffer.bytes().len() as u64;
+            return self.latch_until_space(error, SpaceNeeded::Bytes(n_bytes));
+        }
+        self.next = Offset(self.next.0 - self.buffer.entries().len() as u64);
+        self.buffer.clear();
+        self.last_timestamp_us = self.published_timestamp_us;
+        error
+    }
+
+    /// Appends the staged frames to the store, and returns the position of the first.
+    fn write_frames(&mut self) -> Result<u64, LogError> {
+        let frames = self.buffer.bytes();
+        let n_bytes = frames.len() as u64;
+        if self.store.end() == 0 && self.view.knows_stores() {
+            self.active.first_frame.set(FirstFrame::of(frames));
+        }
+        let appended = self.store.append(frames, self.config.segment_bytes);
+        appended.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes)))
+    }
+
+    /// Syncs the frames if the policy says so. Returns how long the write took, and the sync.
+    fn sync_frames(
+        &mut self,
+        stopwatch: &mut Stopwatch,
+    ) -> Result<(Duration, Option<Duration>), LogError> {
+        // Otherwise a power cut could take records of a transaction that commits later.
+        let syncs = self.syncs_appends() || self.buffer.has_transaction;
+        // A cluster node also syncs almost every write, though not here.
+        if syncs || self.role == Role::Member {
+            self.store.zero_fill(self.buffer.bytes().len() as u64, self.config.segment_bytes);
+        }
+        let write = stopwatch.lap();
+
+        if syncs {
+            let _syncing = info_span!(target: SPANS, "fsync").entered();
+            self.store.sync()?;
+            self.check_synced_store()?;
+            self.set_synced(self.next);
+        }
+        Ok((write, syncs.then(|| stopwatch.lap())))
+    }
+
+    /// Writes the index entries of the frames from `start` on. That can fail on a full disk although space was
+    /// reserved: copy-on-write file systems never overwrite a block.
+    fn write_entries(&mut self, start: u64) -> Result<(), LogError> {
+        let n_bytes = self.buffer.bytes().len() as u64;
+        let entries = self.buffer.entries();
+        let first = self.next.since(self.active.base) - entries.len() as u64;
+        if self.role == Role::Member {
+            self.mapped()?.hold(first, entries);
+            return Ok(());
+        }
+        let Err(error) = self.mapped()?.store(first, entries) else { return Ok(()) };
+
+        // The rejected records must not appear when the log is opened again.
+        self.store.undo_append(start);
+        let failure = self.index_error("write to", error);
+        Err(self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes)))
+    }
+
+    /// Makes the group visible and reports it to the observer.
+    fn finish_write(&mut self, (write, sync): (Duration, Option<Duration>)) {
+        let n_bytes = self.buffer.bytes().len() as u64;
+        let n_records = self.buffer.entries().len() as u64;
+        let n_batches = self.buffer.n_batches();
+        debug_assert_eq!(
+            self.view.append_offset().plus(n_records),
+            self.next,
+            "offsets would be skipped or used twice"
+        );
+        self.buffer.clear();
+        self.publish();
+        if let Some(observer) = &self.config.observer {
+            observer.committed(&Commit { n_records, n_batches, n_bytes, write, sync });
+        }
+    }
+
+    fn publish(&mut self) {
+        if self.syncs_appends() {
+            debug_assert_eq!(self.synced, self.next, "readers would see unsynced records");
+        }
+        self.published_timestamp_us = self.last_timestamp_us;
+        let n_records = self.next.since(self.active.base);
+        self.active.publish(SegmentExtent { n_records, end: self.store.end() });
+        self.view.set_last_timestamp_us(self.last_timestamp_us);
+        self.view.set_append_offset(self.next);
+    }
+}
+
+/// Tracks which records are durable, and the syncs that run concurrently with appends.
+impl Writer {
+    /// A sync that covers all records written so far; `None` if all of them are durable.
+    pub(in crate::log) fn sync_task(&self) -> Option<SyncTask> {
+        let task = || SyncTask {
+            file: self.store.file(),
+            up_to: self.next,
+            n_truncations: self.n_truncations,
+        };
+        (self.synced < self.next).then(task)
+    }
+
+    /// Notes that a sync has succeeded. If the tail was truncated meanwhile, it is ignored: other records may have
+    /// those offsets.
+    pub(in crate::log) fn note_synced(&mut self, task: &SyncTask) -> Result<(), LogError> {
+        self.check_synced_store()?;
+        if task.n_truncations == self.n_truncations {
+            self.write_held_entries(task.up_to)?;
+            self.set_synced(self.synced.max(task.up_to));
+        }
+        Ok(())
+    }
+
+    /// Writes the index entries that waited for the records below `synced` to be durable.
+    fn write_held_entries(&mut self, synced: Offset) -> Result<(), LogError> {
+        if self.role == Role::Standalone || self.failure.is_some() {
+            return Ok(());
+        }
+        let written = self.mapped()?.write_held(synced.since(self.active.base));
+        written.map_err(|error| {
+            // The index entries are still held in memory, so writing them can be retried.
+            let failure = self.index_error("write to", error);
+            self.latch_until_space(failure, SpaceNeeded::Bytes(0))
+        })
+    }
+
+    fn set_synced(&mut self, synced: Offset) {
+        self.synced = synced;
+        self.view.set_durable_offset(synced);
+    }
+
+    /// Starts an early sync if one is due. Only for a log that doesn't sync its appends.
+    fn start_early_sync(&mut self) {
+        if self.config.sync != SyncPolicy::Never || !self.early_sync.is_due(self.store.end()) {
+            return;
+        }
+        if let Some(task) = self.sync_task() {
+            self.early_sync.start(task, self.store.end(), &self.config);
+        }
+    }
+
+    /// Takes the result of an early sync that has ended. After a failed one nothing more may be
+    /// written.
+    fn poll_early_sync(&mut self) -> Result<(), LogError> {
+        if self.early_sync.is_done() { self.finish_early_sync() } else { Ok(()) }
+    }
+
+    /// Waits for the early sync, if one is running, and takes its result.
+    fn finish_early_sync(&mut self) -> Result<(), LogError> {
+        if let Some(task) = self.early_sync.finish()? {
+            self.note_synced(&task)?;
+        }
+        Ok(())
+    }
 }

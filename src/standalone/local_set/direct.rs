@@ -440,7 +440,7 @@ fn append(slots: &Slots, name: &LogName, id: LogId, chunk: Chunk) -> Result<(), 
     let max_record_bytes = slots.directory.log_config.max_record_bytes;
     slots
         .get(entry)?
-        .changing(|log| log.append_chunk(chunk, catalog.pack_layout(entry), max_record_bytes))
+        .changing(|log| chunk.append_to(log, catalog.pack_layout(entry), max_record_bytes))
 }
 
 fn publish(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {

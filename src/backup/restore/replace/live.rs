@@ -6,7 +6,7 @@ use std::ops::Range;
 use crate::backup::restore::error::RestoreError;
 use crate::backup::restore::server::Server;
 use crate::error::StableCode;
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::copies::restore::live::{Conversion, Part, records};
 use crate::log::copies::restore::{ChunkHead, CopiedLog};
 use crate::log::{Frames, LogEntry, LogName, LogSummary, ONLY_GAPS, Offset};

@@ -2,12 +2,12 @@
 
 use std::io::Write;
 
+use super::args::note_overridden_start;
 use super::command::CommandFailure;
 use super::consumer::{Offsets, consume};
 use super::printer::Written;
 use super::reader::Reader;
 use super::source::Source;
-use super::unused_flags::note_overridden_start;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::error::StableCode;

@@ -5,7 +5,6 @@
 mod args;
 mod decoder;
 mod encoded;
-mod misses;
 mod notes;
 mod registry;
 mod schema_file;

@@ -11,7 +11,7 @@ use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::counted;
 use crate::cli::reporting::progress;
 use crate::cli::system::rescue;
-use crate::cli::target::{Bounds, ScanRequest};
+use crate::cli::target::{LogOffsets, ScanRequest};
 use crate::error::StableCode;
 use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef};
 use crate::records::filter::RecordFilter;
@@ -91,7 +91,7 @@ impl<'a> Latest<'a> {
     /// gap, another one reads what was appended meanwhile.
     fn scan_to_end(&mut self, log: &LogEntry, render: Render<'_>) -> Result<Offset, Failure> {
         let Source { args, context, target, has_skipped, .. } = self.source;
-        let Bounds { mut offsets, stop, first_lost, .. } = target.bounds(log, Offset(0))?;
+        let LogOffsets { mut offsets, stop, first_lost, .. } = target.bounds(log, Offset(0))?;
         if let Some(first) = first_lost
             && log.settings.compact
         {

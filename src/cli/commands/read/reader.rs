@@ -4,7 +4,9 @@
 //! A single log keeps its scan open, and goes straight to the output. Several logs, and a log with context, go through
 //! the merge, and are polled.
 
+use std::collections::BTreeMap;
 use std::io::Write;
+use std::ops::RangeInclusive;
 use std::slice;
 use std::time::Duration;
 
@@ -13,14 +15,17 @@ use super::decoding::EncodedRecords;
 use super::latest::Latest;
 use super::merge::{Merge, Partition};
 use super::printer::{Printer, Written};
-use super::source::{Place, Source};
-use super::{follow, range, unsearched};
+use super::range;
+use super::source::{Place, Source, raised_start};
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::is_reader_gone;
-use crate::cli::target::{OpenScan, ScanRequest};
-use crate::log::{GapList, LogEntry, LogName, TopicSummary};
+use crate::cli::target::{OpenScan, ScanRequest, Target, entry_of};
+use crate::error::StableCode;
+use crate::log::{GapList, LogEntry, LogName, Offset, TopicSummary};
 use crate::text::offset_spec::OffsetSpec;
+use crate::text::read_range::SpanEnd;
 use crate::text::time::now_us;
 
 /// The pause before `--follow` polls.
@@ -122,7 +127,7 @@ impl<'a> Reader<'a> {
         let needs_list = source.target.root().is_some() || encoded.is_some();
         let listed =
             if needs_list { source.target.logs(None).unwrap_or_default() } else { Vec::new() };
-        unsearched::check_evicted(source, &listed, &partitions, first_wanted);
+        check_evicted(source, &listed, &partitions, first_wanted);
 
         let mut reader = Reader {
             source,
@@ -146,7 +151,7 @@ impl<'a> Reader<'a> {
 
     fn prepare_to_follow(&mut self) -> Result<(), Failure> {
         if self.follows && self.polls() {
-            follow::prepare(&self.source.target, &mut self.partitions)?;
+            prepare(&self.source.target, &mut self.partitions)?;
         }
         Ok(())
     }
@@ -181,7 +186,7 @@ impl<'a> Reader<'a> {
 
         let wanted = self.first_wanted..=self.last_wanted;
         if let Some(encoded) = &mut self.encoded
-            && unsearched::check_encoded(self.source, encoded, &mut self.partitions, &wanted)?
+            && check_encoded(self.source, encoded, &mut self.partitions, &wanted)?
         {
             self.encoded = None;
         }
@@ -301,7 +306,7 @@ impl<'a> Reader<'a> {
                 note_stop(self.source.context, &log.name, stop);
             }
         }
-        if goes_on { self.follow().map_err(follow::if_removed) } else { Ok(false) }
+        if goes_on { self.follow().map_err(if_removed) } else { Ok(false) }
     }
 
     fn follow(&mut self) -> Result<bool, Failure> {
@@ -325,15 +330,236 @@ impl<'a> Reader<'a> {
         // The clock is read first, so that the last round has all that was stored in time.
         self.follows = !has_passed(source);
         if self.scan.is_none() {
-            follow::poll(source, &mut self.partitions)?;
+            poll(source, &mut self.partitions)?;
             return Ok(true);
         }
         let partition = &mut self.partitions[0];
         partition.unread.end = match news {
             // A batch of a cursor has all records that are there, and not only those of one chunk.
             Some(end) if self.follows && !source.args.commits() => partition.end_at(end),
-            _ => follow::current_end(source, partition)?,
+            _ => current_end(source, partition)?,
         };
         Ok(true)
     }
+}
+
+// `read --follow` without an open scan: looks for new records and partitions, and for logs that have lost records.
+
+/// Remembers the last record of each partition, so that [`poll`] notices a log that has lost it.
+pub(super) fn prepare(target: &Target, partitions: &mut [Partition]) -> Result<(), Failure> {
+    for partition in partitions {
+        partition.last_tag = tag_before(&partition.log, partition.unread.end, target)?;
+    }
+    Ok(())
+}
+
+/// Adds the new records, and the new partitions of a topic. Fails if a log that was being read is gone or replaced.
+pub(super) fn poll(source: &Source<'_>, partitions: &mut Vec<Partition>) -> Result<(), Failure> {
+    if let Some(topic) = &source.args.topic {
+        return poll_topic(source, topic, partitions);
+    }
+    for partition in partitions {
+        let end = current_end(source, partition)?;
+        advance(partition, end, &source.target)?;
+    }
+    Ok(())
+}
+
+fn poll_topic(
+    source: &Source<'_>,
+    topic: &LogName,
+    partitions: &mut Vec<Partition>,
+) -> Result<(), Failure> {
+    let target = &source.target;
+    let topic = target.topic(topic)?;
+    let mut known = BTreeMap::from_iter(partitions.drain(..).map(|it| (it.log.id, it)));
+    for log in &topic.logs {
+        let offsets = target.offsets(log)?;
+        let new = || Partition::new(source, entry_of(log), offsets.start..offsets.start);
+        let mut partition = known.remove(&log.id).unwrap_or_else(new);
+        partition.stop = target.stop(log);
+        let end = end_at(source, &mut partition, offsets.end)?;
+        advance(&mut partition, end, target)?;
+        partitions.push(partition);
+    }
+    let Some(gone) = known.into_values().next() else { return Ok(()) };
+    let message = format!("log {} was deleted while it was followed", gone.log.name);
+    Err(Failure::new(StableCode::LogReplaced, message)
+        .hint("run it again, for the logs that the topic has now"))
+}
+
+/// The offset up to which a log is to be read now.
+fn current_end(source: &Source<'_>, partition: &mut Partition) -> Result<Offset, Failure> {
+    let log = source.target.resolve_as(&partition.log, OffsetSpec::Start, SpanEnd::Search, 0)?;
+    partition.stop = log.stop;
+    end_at(source, partition, log.stable_offset)
+}
+
+/// Like [`Partition::end_at`], but first looks whether a new record has reached the `--until` of a cursor or a group.
+fn end_at(
+    source: &Source<'_>,
+    partition: &mut Partition,
+    stable_offset: Offset,
+) -> Result<Offset, Failure> {
+    let args = source.args;
+    let is_open = args.commits() && args.end_time_us().is_some() && partition.limit.is_none();
+    if is_open && stable_offset > partition.unread.end {
+        let range = source.target.resolve(&partition.log, args.offset_without_start())?;
+        partition.limit = range.to.filter(|to| *to < stable_offset);
+    }
+    Ok(partition.end_at(stable_offset))
+}
+
+/// Moves the end of a partition. Fails if its log has lost records, as by a restore: new ones reuse their offsets.
+fn advance(partition: &mut Partition, end: Offset, target: &Target) -> Result<(), Failure> {
+    let log = &partition.log;
+    let seen = partition.unread.end;
+    if end < seen {
+        // A writer hides the last records while it recovers them, and this call waits for that.
+        let bounds = target.bounds(log, seen)?;
+        if bounds.offsets.end < seen {
+            return Err(bounds.damage.unwrap_or_else(|| replaced(log, seen)));
+        }
+    } else if end > seen {
+        // The new tag comes first, so that a restore between the two calls is noticed.
+        let last_tag = tag_before(log, end, target)?;
+        if partition
+            .last_tag
+            .zip(tag_before(log, seen, target)?)
+            .is_some_and(|(old, new)| old != new)
+        {
+            return Err(replaced(log, seen));
+        }
+        partition.last_tag = last_tag;
+        partition.unread.end = end;
+    }
+    Ok(())
+}
+
+/// The tag of the record before `end`. `None` if that was removed or is damaged, which is for a scan to report.
+fn tag_before(log: &LogEntry, end: Offset, target: &Target) -> Result<Option<u64>, Failure> {
+    if end == Offset(0) {
+        return Ok(None);
+    }
+    match target.frames(log, end..end) {
+        Ok(frames) => Ok(frames.previous_tag),
+        Err(failure)
+            if failure.code == StableCode::OffsetOutOfRange || failure.exit == Exit::Damaged =>
+        {
+            Ok(None)
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
+fn replaced(log: &LogEntry, seen: Offset) -> Failure {
+    let last = seen.0 - 1;
+    let message = format!(
+        "log {} has lost record {last} while it was followed, as after a restore",
+        log.name
+    );
+    Failure::new(StableCode::LogReplaced, message)
+        .field("log", log.name.as_str())
+        .hint("new records reuse the lost offsets: run it again, from the time that you need")
+}
+
+/// Rewords the failure for a directory that is removed while it is followed. It gets the code of a log that was
+/// replaced, because if a directory is removed and created again, either may be noticed first.
+fn if_removed(failure: Failure) -> Failure {
+    let dir = failure.fields.get("dir").and_then(|dir| dir.as_str());
+    match dir {
+        Some(dir) if failure.code == StableCode::NoSuchLog => Failure::new(
+            StableCode::LogReplaced,
+            format!("{dir} was removed while it was followed"),
+        )
+        .field("dir", dir)
+        .hint("run it again once there is a log; `--offset start` begins with its first record"),
+        _ => failure,
+    }
+}
+
+// Finds the records at which a search can't look: those that are only in a bucket, and those that need `--decode`.
+
+/// Reports evicted records that a read of a directory would leave out silently. `logs` is the directory's catalog, and
+/// no record before `first_wanted` is asked for.
+fn check_evicted(
+    source: &Source<'_>,
+    logs: &[LogEntry],
+    partitions: &[Partition],
+    first_wanted: Place,
+) {
+    let args = source.args;
+    // A read with a start fails if it needs an evicted record.
+    let has_start = match args.offset {
+        OffsetSpec::Start | OffsetSpec::Newest(_) => false,
+        spec => spec != args.offset_without_start(),
+    };
+    if has_start || args.commits() || args.count == Some(0) {
+        return;
+    }
+
+    for log in logs.iter().filter(|log| log.eviction.has_records()) {
+        let Some(index) = partitions.iter().position(|it| it.log.id == log.id) else { continue };
+        let unread = &partitions[index].unread;
+        let is_enough =
+            matches!(args.offset, OffsetSpec::Newest(n) if unread.end.since(unread.start) >= n);
+        let newest = Place { time_us: log.eviction.last_timestamp_us, index, offset: Offset(0) };
+        if is_enough || newest < first_wanted {
+            continue;
+        }
+
+        let what = format!(
+            "the records of {} before offset {} are only in the server's bucket",
+            log.name, log.eviction.end
+        );
+        let hint = "--server reads them, too";
+        if args.filter.is_search() {
+            return source.miss(what, hint);
+        }
+        return source.context.note(&format!("{what}; {hint}"));
+    }
+}
+
+/// Looks for an encoded record among those that were searched since the last call. A scan yields only matches, so this
+/// takes a scan of its own. Returns whether it has found one.
+fn check_encoded(
+    source: &Source<'_>,
+    encoded: &mut EncodedRecords,
+    partitions: &mut [Partition],
+    wanted: &RangeInclusive<Place>,
+) -> Result<bool, Failure> {
+    let filter = encoded.candidates();
+    for (index, partition) in partitions.iter_mut().enumerate() {
+        let offsets = partition.searched_from..partition.position();
+        partition.searched_from = partition.searched_from.max(offsets.end);
+        let mut request =
+            ScanRequest { offsets, filter: Some(&filter), skips_corrupt: true, max_bytes: 0 };
+        let mut found = None;
+        while found.is_none() && !request.offsets.is_empty() {
+            let scanned = source.scan(&partition.log, &request, &mut |record| {
+                let time_us = record.timestamp_us.unwrap_or(0);
+                let place = Place { time_us, index, offset: record.offset };
+                if wanted.contains(&place) && encoded.hides_match(record) {
+                    found = Some(record.offset);
+                }
+                found.is_none()
+            });
+            request.offsets.start = match scanned {
+                Ok(scanned) if scanned.stop.is_some() => break,
+                Ok(scanned) => scanned.next,
+                Err(failure) => raised_start(&failure, request.offsets.start).ok_or(failure)?,
+            };
+        }
+
+        if let Some(offset) = found {
+            let what = format!(
+                "it has seen only the bytes of records in Avro or Protobuf, such as offset {offset} of {}",
+                partition.log.name
+            );
+            source
+                .miss(what, "--decode searches them as JSON, and --no-decode accepts their bytes");
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

@@ -10,7 +10,7 @@ use crate::backup::Source;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::Target;
 use crate::error::StableCode;
-use crate::log::copies::backup::source_starts::SourceStart;
+use crate::log::copies::backup::notes::SourceStart;
 use crate::log::{CatalogReader, LogEntry, LogName, LogSettings, Offset};
 use crate::text::time::now_us;
 use crate::text::words::{counted, named, named_up_to, offset_range};

@@ -11,7 +11,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::rescue;
 use crate::cli::target::Target;
 use crate::error::StableCode;
-use crate::log::copies::backup::set_aside::TopicCopy;
+use crate::log::copies::backup::notes::TopicCopy;
 use crate::log::{CatalogReader, DeletedRecords, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::time::display_time;
 use crate::text::words::{counted, named, offset_range, quoted};

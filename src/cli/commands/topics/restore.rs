@@ -40,7 +40,7 @@ use crate::cli::system::blocking_client::BlockingClient;
 use crate::client::{CatalogVersion, ClientError};
 use crate::error::StableCode;
 use crate::locks::Mutex;
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::copies::restore::{RestoredLog, Swap};
 use crate::log::{

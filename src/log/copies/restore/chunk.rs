@@ -177,32 +177,33 @@ fn is_bare(record: &RecordRef<'_>) -> bool {
         && record.batch() == BatchFields::default()
 }
 
-impl Log {
-    /// Appends a chunk that continues the log. Calls must not overlap. After a full disk the call can be repeated,
-    /// unless the disk had no room for the two empty files that follow a pack: the log has to be opened again then.
-    pub(crate) fn append_chunk(
-        &self,
-        chunk: Chunk,
+impl Chunk {
+    /// Appends this chunk to the log that it continues. Calls must not overlap. After a full disk the call can be
+    /// repeated, unless the disk had no room for the two empty files that follow a pack: the log has to be opened again
+    /// then.
+    pub(crate) fn append_to(
+        self,
+        log: &Log,
         layout: PackLayout,
         max_record_bytes: u64,
     ) -> Result<(), LogError> {
-        let last_timestamp_us = self.last_timestamp_us().unwrap_or(0);
+        let last_timestamp_us = log.last_timestamp_us().unwrap_or(0);
         let extent = Extent {
-            first_local: self.first_local(),
-            append_offset: self.append_offset(),
+            first_local: log.first_local(),
+            append_offset: log.append_offset(),
             last_timestamp_us,
         };
-        chunk.follow(extent, max_record_bytes)?;
+        self.follow(extent, max_record_bytes)?;
 
-        if chunk.is_plain() {
-            let batch = ReceivedBatch::copied(&chunk.frames, None, FrameSource::Own)?;
-            let mut buffer = WriteBuffer::with_capacity(chunk.frames.len());
-            return self.append_received(&batch, &mut buffer);
+        if self.is_plain() {
+            let batch = ReceivedBatch::copied(&self.frames, None, FrameSource::Own)?;
+            let mut buffer = WriteBuffer::with_capacity(self.frames.len());
+            return log.append_received(&batch, &mut buffer);
         }
 
         // The source's `compacted_to` may lie beyond this log's end, which would mean damage.
-        let compacted_to = if chunk.has_gaps() { ONLY_GAPS } else { Offset(0) };
-        let Chunk { head, frames: bytes, .. } = chunk;
+        let compacted_to = if self.has_gaps() { ONLY_GAPS } else { Offset(0) };
+        let Chunk { head, frames: bytes, .. } = self;
         let frames = Frames {
             bytes,
             next: head.first_lost(),
@@ -211,11 +212,11 @@ impl Log {
             ..Frames::default()
         };
 
-        let mut pack = self.begin_pack(head.is_compressed, compacted_to, layout)?;
+        let mut pack = log.begin_pack(head.is_compressed, compacted_to, layout)?;
         // The frames are verified already, but the finished pack is still read back.
         pack.source = FrameSource::Own;
         pack.put_copied(&frames, true)?;
         pack.source = FrameSource::Foreign;
-        self.append_pack(pack)
+        log.append_pack(pack)
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::live::records;
 use super::source::ChunkReader;
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::format::pack::ONLY_GAPS;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::transactions::Fate;

@@ -8,7 +8,7 @@ use std::iter;
 use super::chunk::ChunkHead;
 use super::source::{MAX_CHUNK_BYTES, chunk_of, lowered};
 use crate::log::catalog::Baseline;
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::format::frame;
 use crate::log::format::pack::split_frame;
 use crate::log::format::record::RecordRef;

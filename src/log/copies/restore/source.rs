@@ -7,7 +7,7 @@ use std::ops::Range;
 use super::chunk::{ChunkHead, UNSYNCED};
 use super::restored_log::RestoredLog;
 use crate::log::catalog::{Baseline, Catalog, Change, Cursor, LogEntry, SettingsChange};
-use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::copies::gap_rule::Gaps;
 use crate::log::directory::catalog_reader::CatalogReader;
 use crate::log::directory::reader::LogReader;

@@ -5,6 +5,7 @@ use super::layout::{
     TAG_PRODUCER, TAG_RAFT_INDEX, TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP, TAG_TRANSACTION, TAG_TYPE,
     TAG_UNSYNCED, TAG_VALUE,
 };
+use crate::log::format::message::MessageWriter;
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::protobuf::{FieldWriter, put_array};
 use crate::log::format::record::{NewRecord, RecordRef};
@@ -205,4 +206,24 @@ fn put_numbers(fields: &mut FieldWriter<'_>, record_type: u32, offset: Offset, t
 fn set_prefix(out: &mut [u8], n_bytes: usize) {
     let payload_len = n_bytes - PREFIX_BYTES as usize;
     put_array(out, (payload_len as u64).to_be_bytes());
+}
+
+// Builds a frame from the fields of a message, for frames that aren't a record: a pack's, and a stored batch.
+
+/// Begins a frame of about `n_bytes`. The message's fields follow the space for its length prefix.
+pub(in crate::log) fn begin_message(n_bytes: usize) -> MessageWriter {
+    let mut frame = Vec::with_capacity(n_bytes);
+    frame.resize(PREFIX_BYTES as usize, 0);
+    MessageWriter::after(frame)
+}
+
+/// Sets the length prefix, and adds the checksum.
+pub(in crate::log) fn end_message(message: MessageWriter) -> Vec<u8> {
+    let mut frame = message.into_bytes();
+    frame.push(TAG_CRC);
+    let payload_bytes = (frame.len() + CHECKSUM_BYTES) as u64 - PREFIX_BYTES;
+    frame[..PREFIX_BYTES as usize].copy_from_slice(&payload_bytes.to_be_bytes());
+    let checksum = checksum::of(&frame);
+    frame.extend_from_slice(&checksum.to_le_bytes());
+    frame
 }

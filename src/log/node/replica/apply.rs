@@ -273,7 +273,8 @@ impl Replica {
         let extent = chunk.follow(log.extent(), u64::MAX)?;
         let n_records = chunk.n_records();
         self.with_log(log, |open| {
-            open.append_chunk(chunk, layout, u64::MAX)
+            chunk
+                .append_to(open, layout, u64::MAX)
                 .map_err(|error| self.fail_if_broken(open, error))?;
             open.commit(extent.append_offset);
             log.set_extent(extent);

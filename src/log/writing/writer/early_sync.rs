@@ -5,10 +5,11 @@
 //! little is left for it to do. Write-behind alone doesn't ensure that: only Linux has it, and it leaves the bytes in
 //! the disk's own cache.
 
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use super::sync_task::SyncTask;
-use crate::log::types::{LogConfig, LogError};
+use crate::log::store::StoreFile;
+use crate::log::types::{LogConfig, LogError, ObserverHandle, Offset, Stopwatch};
 
 /// Bytes that are written between two early syncs.
 const BYTES_BETWEEN: u64 = 64 << 20;
@@ -63,6 +64,30 @@ impl EarlySync {
         let Some(thread) = self.thread.take() else { return Ok(None) };
         let (task, synced) = thread.join().map_err(|_| LogError::Panicked)?;
         synced.map(|()| Some(task))
+    }
+}
+
+// A sync that runs while appends continue.
+
+/// A sync of the active store, and what the writer has to know when it is done.
+#[derive(Debug)]
+pub(in crate::log) struct SyncTask {
+    pub(super) file: Arc<StoreFile>,
+    /// All records below this offset were written before the sync.
+    pub(super) up_to: Offset,
+    /// The number of tail truncations by then. After another one, other records may have these offsets.
+    pub(super) n_truncations: u64,
+}
+
+impl SyncTask {
+    /// Syncs the store.
+    pub(in crate::log) fn run(&self, observer: Option<&ObserverHandle>) -> Result<(), LogError> {
+        let mut stopwatch = Stopwatch::start(observer);
+        self.file.sync()?;
+        if let Some(observer) = observer {
+            observer.synced(stopwatch.lap());
+        }
+        Ok(())
     }
 }
 

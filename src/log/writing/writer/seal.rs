@@ -6,11 +6,13 @@ use super::active_segment::start_segment;
 use super::early_sync::EarlySync;
 use super::space_needed::SpaceNeeded;
 use crate::log::index::ENTRY_BYTES;
-use crate::log::reading::time_index::TimeEntry;
+use crate::log::reading::own_times::{checked, mark_before, read_index};
+use crate::log::reading::time_index::{MIN_TIME_INDEXED_BYTES, TimeEntry, TimeIndex};
 use crate::log::segment::Segment;
+use crate::log::segment::bounds::{Bounds, OpenBounds, WriterProgress};
 use crate::log::segment::pack::Pack;
 use crate::log::system::fs::StorageFile;
-use crate::log::types::{CommitPolicy, LogError, Stopwatch};
+use crate::log::types::{CommitPolicy, DEFAULT_GAP_OFFSETS, LogError, Offset, Stopwatch};
 use crate::log::writing::writer::Writer;
 
 impl Writer {
@@ -167,5 +169,173 @@ impl Writer {
             }
         }
         self.rejection().map_or(Ok(()), Err)
+    }
+}
+
+/// Keeps a log's [`TimeIndex`]. The writer sees the times of most new records, so those needn't be read again.
+///
+/// Invariant: the file is only a cache, so it is never synced, and a failure to save it stops nothing.
+impl Writer {
+    /// Loads the saved index. Entries of lost records leave the file at once, before their offsets are used again.
+    pub(in crate::log) fn load_time_index(&self) {
+        let Some(saved) = read_index(&self.dir) else { return };
+        let index = checked(saved.clone(), &self.view);
+        if index != saved {
+            self.write_time_index(&index);
+        }
+        self.view.set_time_index(index);
+    }
+
+    /// Prepares the entry to which the next records are added. It starts again if records were rejected or truncated.
+    #[inline]
+    pub(super) fn continue_times(&mut self) {
+        if self.new_times.end != self.next {
+            self.new_times = TimeEntry::at(self.next);
+        }
+    }
+
+    /// The index with all new records whose times the writer has seen.
+    pub(in crate::log) fn time_index(&self) -> TimeIndex {
+        let mut index = TimeIndex::clone(&self.view.time_index());
+        if self.new_times.end == self.view.append_offset() {
+            index.insert(self.new_times);
+        }
+        index
+    }
+
+    /// Saves the index with the new records, unless the log is small.
+    fn save_new_times(&mut self) {
+        if !self.view.time_index().is_empty() || self.view.size_bytes() >= MIN_TIME_INDEXED_BYTES {
+            self.save_time_index(&[], Offset(0));
+        }
+    }
+
+    /// Saves the index with the new records and the `derived` entries, and without those before the log's start.
+    pub(in crate::log) fn save_time_index(&mut self, derived: &[TimeEntry], log_start: Offset) {
+        if self.new_times.start < self.new_times.end {
+            self.new_times.mark = mark_before(&self.view, self.new_times.end);
+        }
+        let mut index = self.time_index();
+        index.drop_before(log_start);
+        derived.iter().for_each(|entry| index.insert(*entry));
+        self.new_times = TimeEntry::at(self.next);
+
+        if index != *self.view.time_index() {
+            self.write_time_index(&index);
+            self.view.set_time_index(index);
+        }
+    }
+
+    fn write_time_index(&self, index: &TimeIndex) {
+        // The directory of a damaged log stays as it is, and that of a lost store may hold another log by now.
+        if self.failure.is_none()
+            && let Err(error) = index.encode().and_then(|it| self.dir.replace_time_index(&it))
+        {
+            tracing::debug!(%error, "a search by time may have to read more of this log");
+        }
+    }
+}
+
+/// The writer saves its progress again after this many offsets, so that a gap covers a lost segment of any size.
+const OFFSETS_BETWEEN_SAVES: u64 = DEFAULT_GAP_OFFSETS / 10;
+
+/// Keeps the file with the [`Bounds`] of an open standalone log current. Without that, another process, or this one
+/// after a crash, would take a deleted oldest segment for the work of retention, and wouldn't miss a deleted newest
+/// one.
+///
+/// Invariant: a writer that keeps bounds never removes its newest segment. Only cluster nodes and backups do that, and
+/// neither lets its writer keep them.
+impl Writer {
+    /// Begins to keep the bounds of a log that should begin at `first`.
+    pub(in crate::log) fn begin_bounds(&mut self, first: Offset, has_file: bool) {
+        let due_at = self.next;
+        let dir_id = self.dir.id();
+        self.bounds =
+            Some(OpenBounds { first, has_file, saves_end: false, saved: None, due_at, dir_id });
+        self.renew_bounds();
+    }
+
+    /// Makes even a log with a single segment save its bounds when it is closed.
+    pub(in crate::log) const fn save_bounds_at_close(&mut self) {
+        if let Some(bounds) = &mut self.bounds {
+            bounds.saves_end = true;
+        }
+    }
+
+    #[inline]
+    pub(super) fn renew_bounds_if_due(&mut self) {
+        if self.bounds.as_ref().is_some_and(|bounds| self.next >= bounds.due_at) {
+            self.renew_bounds();
+        }
+    }
+
+    /// Saves the start and the active segment. That also keeps a clean-up of old files from taking the file together
+    /// with the oldest segments. A failure stops nothing, since the old content claims no more than is true.
+    fn renew_bounds(&mut self) {
+        if let Err(error) = self.save_progress() {
+            tracing::debug!(%error, "a loss of this log's first or last segment may go unnoticed");
+        }
+    }
+
+    /// Has to come before the segments below `first` are removed, and a sync of the returned file has to follow. Fails
+    /// only if the old start stays in the file, since a full disk needs that removal most.
+    pub(in crate::log) fn raise_start(
+        &mut self,
+        first: Offset,
+    ) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
+        let Some(bounds) = &mut self.bounds else { return Ok(None) };
+        bounds.first = bounds.first.max(first);
+        self.save_progress().or_else(|error| {
+            tracing::debug!(%error, "a loss of this log's first or last segment would go unnoticed");
+            self.withdraw_bounds().map(|()| None)
+        })
+    }
+
+    /// Removes the file, until the next segment or the close saves it again.
+    pub(in crate::log) fn withdraw_bounds(&mut self) -> Result<(), LogError> {
+        let Some(bounds) = &mut self.bounds else { return Ok(()) };
+        bounds.saved = None;
+        Bounds::remove(&self.dir)
+    }
+
+    fn save_progress(&mut self) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
+        let Some(bounds) = &mut self.bounds else { return Ok(None) };
+        bounds.due_at = Offset(self.next.0.saturating_add(OFFSETS_BETWEEN_SAVES));
+        bounds.has_file |= self.view.segments().iter().nth(1).is_some();
+        if !bounds.has_file {
+            return Ok(None);
+        }
+
+        let progress = Some(WriterProgress { newest_base: self.active.base, given_to: self.next });
+        let new = Bounds { progress, ..Bounds::without_end(bounds.first) };
+        let file = new.save(&self.dir)?;
+        bounds.saved = Some(new);
+        Ok(Some(file))
+    }
+
+    /// Saves the bounds of a log that has just been closed, with all its records durable.
+    pub(super) fn save_end(&self) {
+        let Some(bounds) = self.bounds.as_ref().filter(|it| it.has_file || it.saves_end) else {
+            return;
+        };
+        let end = self.view.append_offset();
+        if end > Offset(0)
+            && let Err(error) = Bounds::new(bounds.first, end).save(&self.dir)
+        {
+            tracing::warn!(%error, "a loss of this log's first or last segment would go unnoticed");
+        }
+    }
+
+    /// Like [`Writer::save_end`] after the active store was lost, so that its offsets aren't used again. The directory
+    /// may hold another log by now, which must not get these bounds.
+    fn save_lost_end(&mut self) {
+        let dir_id = self.dir.id();
+        let Some(bounds) = self.bounds.as_mut().filter(|it| it.dir_id == dir_id) else { return };
+        let Ok(listing) = self.dir.list() else { return };
+        bounds.saves_end |= listing.segments.is_empty();
+        let is_own = || Bounds::load(&self.dir).is_ok_and(|found| found == bounds.saved);
+        if listing.segments.is_empty() || is_own() {
+            self.save_end();
+        }
     }
 }

@@ -159,7 +159,7 @@ impl Slot {
     }
 }
 
-/// Kafka's DeleteRecords in a slot's log. `src/log/log/deletion.rs` explains where the new start is stored.
+/// Kafka's DeleteRecords in a slot's log. `src/log/log/maintenance.rs` explains where the new start is stored.
 impl Slot {
     /// See [`Backend::delete_records`](crate::service::Backend::delete_records). Blocks.
     pub(crate) fn delete_records(self: &Arc<Self>, offset: Offset) -> Result<Offset, LogError> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::runtime::Runtime;
 
-use super::misses::Misses;
+use super::notes::Misses;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::schema_registry::{RegistryError, SchemaRegistry};

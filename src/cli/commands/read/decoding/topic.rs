@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::misses::Misses;
+use super::notes::Misses;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::stop::Stop;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::log::PackOptions;
-use crate::log::log::outcomes::tests::scene::{ABORT, COMMIT, Scene};
+use crate::log::log::server_access::tests::scene::{ABORT, COMMIT, Scene};
 
 /// The values consist of these. Two are the same word, once with JSON's escape.
 const WORDS: [&str; 9] = [

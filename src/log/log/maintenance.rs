@@ -1,12 +1,15 @@
-//! Puts packs into the log: in place of sealed segments, or at the end of a copy.
+//! Changes a log's sealed segments: removes them, or puts packs and repaired segments in their place.
 //!
-//! Invariant: inputs are removed only once their pack's name is durable, and oldest first. So whoever misses a store
-//! finds the pack in the nearest one before it.
+//! Removes the oldest segments.
+//!
+//! Invariant: readers no longer see a segment when its files are removed.
 
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 
-use crate::log::catalog::{CatalogFile, LogsFolder, StoredFeature};
+use crate::log::catalog::{CatalogFile, EvictionWatch, LogsFolder, StoredFeature};
 use crate::log::format::compression::CAN_COMPRESS;
 use crate::log::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::log::Log;
@@ -16,21 +19,264 @@ use crate::log::packing::merge::{self, GapPolicy};
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::PackPass;
+use crate::log::packing::repair::RepairedSegment;
+use crate::log::packing::repair_error::RepairError;
 use crate::log::packing::{new_start, replacement};
 use crate::log::reading::frames::Frames;
+use crate::log::reading::own_times::derive_entry;
 use crate::log::reading::pack_status::PackStatus;
+use crate::log::reading::time_index::{LastCandidates, MIN_TIME_INDEXED_BYTES};
 use crate::log::segment::Segment;
 use crate::log::segment::own_store::FirstFrame;
 use crate::log::segment::pack::Pack;
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::system::dir::SegmentFiles;
+use crate::log::system::fs::StorageFile;
 use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{CorruptReason, LogError, Offset};
+use crate::log::types::{CommitPolicy, CorruptReason, LogError, Offset};
 use crate::log::writing::writer::unix_micros;
+
+/// How many segments leave the list at once. Each change copies a part of the list, which may be
+/// long.
+const MAX_REMOVED_TOGETHER: usize = 64;
+
+/// How far a removal of old segments has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Removal {
+    Partial,
+    Complete,
+}
+
+/// A segment that readers no longer see.
+struct Hidden {
+    base: Offset,
+    /// The file with the log's bounds, which has to be synced before the segment is removed.
+    raised_start: Option<Arc<dyn StorageFile>>,
+}
+
+impl Log {
+    /// Removes the segments that lie wholly below `offset`, but never the active one, and returns the new lowest
+    /// offset. A scan that is reading a removed segment continues to the end of that segment. Appends continue
+    /// meanwhile. Works also while appends are rejected because the disk is full. It stops at the stable offset.
+    ///
+    /// # Errors
+    /// `OutOfRange` if `offset` is past the end, `Damaged`, `Closed`, or an I/O error. Segments that were removed
+    /// before the failure stay removed.
+    pub fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
+        let mut lock = self.removing.lock();
+        if offset > self.view.append_offset() {
+            return Err(self.view.out_of_range(offset));
+        }
+        self.forget_lost_start(offset)?;
+        // A node that lags may have trimmed beyond a transaction that is still open in its own catalog.
+        let limit = self.view.stable_offset().max(self.committed.first_local());
+        self.save_unserved_producers(offset.min(limit));
+        self.remove_below(offset.min(limit), &mut lock)?;
+        if !self.recovery.damage.is_empty() && self.permanent_rejection().is_none() {
+            // The list lacks an index without a store, and a segment whose offsets are all in another one.
+            self.remove_files_before_start(&mut lock)?;
+        }
+        Ok(self.first_readable())
+    }
+
+    /// Keeps the saved producer table usable although the segments below `offset` are about to go. A server and a node
+    /// do that themselves.
+    fn save_unserved_producers(&self, offset: Offset) {
+        let is_served = self.config.commit == CommitPolicy::Explicit
+            || self.has_producer_table.load(Ordering::Relaxed);
+        if is_served {
+            return;
+        }
+        let segments = self.view.segments();
+        let later_bases = segments.iter().skip(1).map(|segment| segment.base);
+        if let Some(new_start) = later_bases.take_while(|base| *base <= offset).last()
+            && self.permanent_rejection().is_none()
+        {
+            unserved::save_before_removal(self, new_start);
+        }
+    }
+
+    /// Seals the active segment and starts the next one, so that [`Log::truncate_before`] can remove it. Does nothing
+    /// if it is empty.
+    ///
+    /// # Errors
+    /// `Damaged`, `Closed`, or an I/O error, after which the log rejects appends.
+    pub fn seal(&self) -> Result<(), LogError> {
+        let mut writer = self.group_commit.writer();
+        if writer.is_active_empty() { Ok(()) } else { writer.roll() }
+    }
+
+    /// Like [`Log::truncate_before`], but the next offset empties the log: the active segment is sealed, and removed.
+    /// Returns the first offset that is still stored.
+    pub(crate) fn trim(&self, offset: Offset) -> Result<Offset, LogError> {
+        // This comes first, since a full disk has no space for the next segment.
+        self.truncate_before(offset)?;
+        if self.first_local() == offset || offset.min(self.stable_offset()) < self.append_offset() {
+            return Ok(self.first_local());
+        }
+        match self.seal() {
+            Err(error) if error.is_full_disk() => {}
+            sealed => _ = sealed.and_then(|()| self.truncate_before(offset))?,
+        }
+        Ok(self.first_local())
+    }
+
+    /// Removes the segments that lie wholly below `offset`, but never the active one.
+    pub(super) fn remove_below(
+        &self,
+        offset: Offset,
+        lock: &mut WriterLock,
+    ) -> Result<(), LogError> {
+        loop {
+            let mut n_removed = 0;
+            let removed = self.remove_oldest(offset, lock, &mut n_removed);
+            self.unlist_oldest(n_removed);
+            if removed? == Removal::Complete {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Removes the segments that [`Log::recover_copy`] has left out, oldest first.
+    pub(in crate::log) fn remove_segments_before_hole(&self) -> Result<(), LogError> {
+        self.remove_files_before_start(&mut self.removing.lock())
+    }
+
+    fn remove_files_before_start(&self, lock: &mut WriterLock) -> Result<(), LogError> {
+        let start = self.view.segments_start();
+        for files in self.dir.list()?.segments.into_iter().take_while(|files| files.base < start) {
+            lock.pass_on(&self.dir, start, || self.dir.remove_segment(files))?;
+        }
+        Ok(())
+    }
+
+    /// Takes the oldest `n_removed` segments out of the list.
+    fn unlist_oldest(&self, n_removed: usize) {
+        if n_removed == 0 {
+            return;
+        }
+        let writer = self.group_commit.writer();
+        let mut segments = (*self.view.segments()).clone();
+        segments.remove_first(n_removed);
+        let previous = self.view.set_segments(segments);
+        // The previous list may hold the last handles of the removed files. Closing them frees their
+        // blocks, which can take long: appends mustn't wait for that.
+        drop(writer);
+        drop(previous);
+    }
+
+    /// Removes the files of the oldest segments, up to [`MAX_REMOVED_TOGETHER`], and counts them in `n_removed`. A
+    /// segment leaves the list only once its files are gone, so that the next call retries if they can't be removed.
+    fn remove_oldest(
+        &self,
+        offset: Offset,
+        lock: &mut WriterLock,
+        n_removed: &mut usize,
+    ) -> Result<Removal, LogError> {
+        while *n_removed < MAX_REMOVED_TOGETHER {
+            let Some(Hidden { base: oldest, raised_start }) = self.hide(*n_removed, offset)? else {
+                return Ok(Removal::Complete);
+            };
+            self.sync_start(raised_start)?;
+            let remove = || self.dir.remove_segment(SegmentFiles::whole(oldest));
+            lock.pass_on(&self.dir, self.view.segments_start(), remove)?;
+            *n_removed += 1;
+        }
+        Ok(Removal::Partial)
+    }
+
+    /// Hides segment `number` of the list from readers, if it lies wholly below `offset` and isn't
+    /// the active one. It has to be the oldest that they still see.
+    fn hide(&self, number: usize, offset: Offset) -> Result<Option<Hidden>, LogError> {
+        let mut writer = self.group_commit.writer();
+        if let Some(rejection) = writer.permanent_rejection() {
+            return Err(rejection);
+        }
+        let segments = self.view.segments();
+        let mut oldest_first = segments.iter().skip(number);
+        let (Some(oldest), Some(second)) = (oldest_first.next(), oldest_first.next()) else {
+            return Ok(None);
+        };
+        if oldest.next() > offset {
+            return Ok(None);
+        }
+        let raised_start = writer.raise_start(second.base)?;
+        self.view.set_segments_start(second.base);
+        Ok(Some(Hidden { base: oldest.base, raised_start }))
+    }
+}
+
+/// Deleted records: those below the offset that Kafka's DeleteRecords has given the log.
+///
+/// Only whole segments leave the disk, so isolation hides the rest. Raw reads still return them, and so
+/// retention, packing, producer tables, snapshots and uploads go by segments alone.
+///
+/// The offset is in the catalog, where one write serves many logs. The log's file `outcomes` has a copy, which may lag,
+/// and the higher of the two counts. The copy serves readers without the catalog, and tells a `LogReader` to watch
+/// the catalog.
+impl Log {
+    pub(crate) fn first_local(&self) -> Offset {
+        self.view.first_local()
+    }
+
+    /// The offset below which records are deleted.
+    pub(crate) fn deleted_to(&self) -> Offset {
+        self.view.visibility().deleted_to()
+    }
+
+    /// Hides the records that the catalog calls deleted.
+    pub(crate) fn hide_before(&self, deleted_to: Offset) {
+        if deleted_to > self.deleted_to() {
+            self.view.visibility().update(|it| it.deleted_to = it.deleted_to.max(deleted_to));
+        }
+    }
+
+    /// Whether readers in other processes would miss a deletion unless the file `outcomes` is saved. Those of a named
+    /// log need only the first deletion there. Those of the default log never read the catalog.
+    pub(crate) fn has_unsaved_deletion(&self) -> bool {
+        let saved = self.view.visibility().sources().saved_deleted_to();
+        saved < self.deleted_to() && (saved == Offset(0) || self.dir.as_named().is_none())
+    }
+
+    /// Continues a log that ends among its deleted offsets after them, since new records would be hidden there. Such
+    /// a log is a copy that has missed the deleted records, or has lost its end.
+    pub(in crate::log) fn skip_deleted(&self) -> Result<(), LogError> {
+        if self.refusal().is_some() { Ok(()) } else { self.skip_to(self.deleted_to()) }
+    }
+}
+
+/// Empties a log.
+impl Log {
+    /// Removes all records, and lets the log continue at `offset`. A crash may leave the older segments, so a caller
+    /// whose log has records must have recorded the wipe durably first.
+    pub(in crate::log) fn reset_to(&self, offset: Offset) -> Result<(), LogError> {
+        let mut lock = self.removing.lock();
+        let mut writer = self.group_commit.writer();
+        if let Some(rejection) = writer.rejection() {
+            return Err(rejection);
+        }
+        let committing = self.committing.lock();
+        // Until the segments are gone, users see an empty log that begins there: the records before it were removed,
+        // and none is still to come.
+        self.committed.raise_trimmed_to(offset);
+        self.committed.truncate(offset);
+        self.view.truncate(self.view.first_local());
+        // From here on nobody can commit a record, since the log shows none.
+        drop(committing);
+        writer.reset_to(offset)?;
+        self.committed.set_append_offset(offset);
+        drop(writer);
+        lock.cover(&self.dir)
+    }
+}
 
 /// The free space that a pass needs before it spends some on a new catalog and its folder.
 const MARK_BYTES: u64 = 64 << 10;
 
+/// Puts packs into the log: in place of sealed segments, or at the end of a copy.
+///
+/// Invariant: inputs are removed only once their pack's name is durable, and oldest first. So whoever misses a store
+/// finds the pack in the nearest one before it.
 impl Log {
     /// Runs one pass, which rewrites sealed segments as compressed or compacted packs. Appends and reads go on
     /// meanwhile. Call [`Log::seal`] first to include the newest records.
@@ -346,6 +592,96 @@ impl Log {
         drop(writer);
         self.tailing_readers.wake_all();
         Ok(())
+    }
+}
+
+/// Puts a repaired segment into the log.
+impl Log {
+    /// Replaces a damaged segment with its new pack, if `check` agrees. No pass runs meanwhile.
+    pub(in crate::log) fn swap_repaired(
+        &self,
+        repaired: RepairedSegment,
+        check: impl FnOnce(&RepairedSegment) -> Result<(), RepairError>,
+    ) -> Result<(), RepairError> {
+        let _packing = self.packing.lock();
+        // A pass uses the same temporary names, so this has to be dropped before the lock is.
+        let mut repaired = repaired;
+        self.permanent_rejection().map_or(Ok(()), Err)?;
+        check(&repaired)?;
+        let mut input = repaired.find_input(&self.view)?;
+        if !repaired.rest().is_empty() {
+            input =
+                self.split_withheld(&input, repaired.rest().start)?.ok_or(RepairError::Changed)?;
+        }
+        repaired.new.move_to(&self.dir)?;
+        let is_swapped = self.swap(&[input], &repaired.new, &repaired.pack)?;
+        if is_swapped { Ok(()) } else { Err(RepairError::Changed) }
+    }
+}
+
+/// Completes a log's time index with the records whose times the writer hasn't seen: those of an earlier writer that
+/// was killed or kept no index, and those in stored batches.
+impl Log {
+    /// Reads the records in `offsets` that the index lacks, for about as long as `budget` allows, and saves the index.
+    /// `offsets` begins at the log start offset. Returns whether no work is left.
+    pub(crate) fn index_times(&self, offsets: Range<Offset>, budget: Duration) -> bool {
+        let started = Instant::now();
+        let n_truncations = self.view.n_truncations();
+        let mut unread = self.view.first_local()..self.view.append_offset().min(offsets.end);
+        let known = self.writer().time_index();
+
+        let mut derived = Vec::new();
+        while let Some(hole) = known.first_hole(unread.clone())
+            && started.elapsed() < budget
+        {
+            match derive_entry(&self.view, hole.clone()) {
+                Ok(entry) if entry.end > hole.start => {
+                    unread.start = entry.end;
+                    derived.push(entry);
+                }
+                // A search has to read these records, and reports what is wrong with them.
+                _ => unread.start = hole.end,
+            }
+        }
+
+        let mut writer = self.writer();
+        if writer.rejection().is_none() && self.view.n_truncations() == n_truncations {
+            writer.save_time_index(&derived, offsets.start);
+        }
+        known.first_hole(unread).is_none()
+    }
+
+    /// Like [`Log::index_times`], for all records of a log that isn't small.
+    pub(crate) fn index_all_times(&self, budget: Duration) {
+        if self.view.size_bytes() < MIN_TIME_INDEXED_BYTES {
+            return;
+        }
+        let first_local = self.view.first_local();
+        let may_have_evicted = first_local > Offset(0)
+            && !EvictionWatch::new(&self.dir, None).look().is_ok_and(|it| !it.has_records());
+        let start = if may_have_evicted { Offset(0) } else { first_local };
+        self.index_times(start..self.view.append_offset(), budget);
+    }
+
+    /// Drops the entries of the records before the log start offset.
+    pub(crate) fn drop_times_before(&self, log_start: Offset) {
+        if !self.view.time_index().is_empty() {
+            self.writer().save_time_index(&[], log_start);
+        }
+    }
+
+    /// The last readable offsets that may have records with an own time before `until_us`.
+    pub(crate) fn last_candidates(&self, until_us: u64) -> LastCandidates {
+        let end = self.committed.stable_offset();
+        self.writer().time_index().last_candidates(end, until_us)
+    }
+
+    /// The first offset from `from` on that may have a record with an own time before `until_us`.
+    pub(crate) fn first_candidate(&self, from: Offset, until_us: u64) -> Offset {
+        match self.view.time_index().first_excluded(from, until_us) {
+            Some(excluded) if excluded.start == from => excluded.end,
+            _ => from,
+        }
     }
 }
 
